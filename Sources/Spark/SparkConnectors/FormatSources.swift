@@ -1,4 +1,6 @@
 internal import MillraceAWS
+internal import MillraceStreamCore
+package import SQLLanguage
 package import SQLValues
 internal import SparkPlans
 package import SparkRuntime
@@ -52,4 +54,38 @@ package struct FormatSources: TableSources {
     ) throws(SparkError) -> any StaticFileSource {
         try StaticFiles(table, context)
     }
+
+    package func scan(
+        of table: ScannedTable, shared: [UInt8], request: StoreRequest?, _ context: ScanContext
+    ) throws -> any Scan {
+        switch SparkConnector(table.definition) {
+        case .files:
+            let access = try StoreAccess(described: shared, python: context.environment.python)
+            let files = try FileTable(table.definition, context, access: access)
+            if let request { _ = files.push(request, isRead: true) }
+            return FileScan(
+                [], of: files, columns: table.columns, filters: files.skipping.rowGroupFilters)
+        case .jdbc:
+            return try JDBCSource(
+                table.definition, settings: context.settings, in: context.environment,
+                isCancelled: context.isCancelled
+            ).scan(columns: table.columns, request: request, shared: shared)
+        default:
+            return PythonTable(table.definition, context)
+                .reader(columns: table.columns) { _ in shared[...] }
+        }
+    }
+
+    package func write(_ content: [UInt8], _ context: ScanContext) throws -> any Write {
+        let description = try WriteDescription.read(content)
+        if let files = description.files { return try HiddenFiles(files, context) }
+        if let store = description.store { return try StoreWrite(store, context) }
+        throw SparkError(.runtime, "internal error: a write has no destination")
+    }
+}
+
+/// The result of `Write.description`. One of its values is set.
+struct WriteDescription: StatusRecord {
+    var files: HiddenFiles.Description?
+    var store: StoreWrite.Description?
 }

@@ -139,7 +139,7 @@ package final class S3Store: ManagedFileStore {
                 bytes += part.bytes[start...].prefix(wanted - bytes.count)
             } else {
                 part = nil
-                guard let next = try fetch(file, at: position) else { return nil }
+                guard let next = try fetch(file, at: position, count: partBytes) else { return nil }
                 part = Part(file: file, offset: position, bytes: next)
             }
         }
@@ -190,12 +190,12 @@ package final class S3Store: ManagedFileStore {
 
     /// Downloads the part that starts at `offset`.
     /// - Returns: at least one byte, or nil if the object no longer exists.
-    private func fetch(_ file: FileEntry, at offset: Int64) throws -> [UInt8]? {
+    private func fetch(_ file: FileEntry, at offset: Int64, count most: Int) throws -> [UInt8]? {
         let name = "\(address)/\(file.path)"
-        let count = Int(min(Int64(partBytes), file.size - offset))
+        let count = Int(min(Int64(most), file.size - offset))
         let range = "\(offset)-\(offset + Int64(count) - 1)"
         var request = try request("GET", file.path)
-        request.responseBytesMax = partBytes
+        request.responseBytesMax = max(partBytes, count)
         request.headers["range"] = "bytes=\(range)"
         // Otherwise Cloud Storage decompresses an object with `Content-Encoding: gzip`, and ignores
         // the range.
@@ -260,6 +260,12 @@ package final class S3Store: ManagedFileStore {
 
     private func send(_ request: AWSRequest) throws -> AWSResponse {
         try retries.send(request, to: settings, through: transport, context: context)
+    }
+}
+
+extension S3Store: ReadAheadStore {
+    package func read(_ file: FileEntry, only range: Range<Int>) throws -> [UInt8]? {
+        try fetch(file, at: Int64(range.lowerBound), count: range.count)
     }
 }
 

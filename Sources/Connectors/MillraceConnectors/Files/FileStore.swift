@@ -97,3 +97,9 @@ extension ManagedFileStore {
         try list(where: includes, visit: visit)
     }
 }
+
+/// A store whose `read` fetches more than it is asked for.
+package protocol ReadAheadStore: FileStore {
+    /// Like `read`, for a caller that does not need the later bytes.
+    func read(_ file: FileEntry, only range: Range<Int>) throws -> [UInt8]?
+}

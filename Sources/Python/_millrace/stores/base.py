@@ -1,7 +1,8 @@
 """What the built-in stores add to Spark's Python Data Source API.
 
 A store is a DataSource whose readers yield Arrow batches. A reader may also have `prune(names)`; it then yields only those
-columns. A batch reader that takes filters and limits is a FilteredReader. Its writer is a StoreWriter.
+columns. With `local_paths(partitions)`, other workers read its partitions if they share those files and directories. A batch
+reader that takes filters and limits is a FilteredReader. Its writer is a StoreWriter.
 """
 from __future__ import annotations
 
@@ -130,6 +131,17 @@ class Step(NamedTuple):
     end: int
 
 
+class PartWriter:
+    """Writes data files that no reader finds before they are committed. It is pickled for the job's other processes."""
+
+    # The path or the URL of their directory.
+    directory: str
+
+    def write(self, batches: Iterator[Any], context: Context) -> dict[str, Any]:
+        """Return what the commit needs of each file, by its path or URL."""
+        raise NotImplementedError
+
+
 class StoreWriter:
     """Writes one batch at a time, and can keep its connection between them. After an error, it is closed."""
 
@@ -142,6 +154,14 @@ class StoreWriter:
 
         An exactly-once store stores `step.end` in the same transaction, and only if its position is still `step.start`.
         """
+        raise NotImplementedError
+
+    def plan(self, step: Step) -> PartWriter | None:
+        """Start a write of rows that several processes hold. `commit` follows, or another `plan`, or `write`."""
+        return None
+
+    def commit(self, files: list[Any]) -> None:
+        """End the planned write with the files of all processes."""
         raise NotImplementedError
 
     def apply(self, upserts: Any, deletions: Any, step: Step) -> None:

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import inspect
 import json
+import os
 import pickle
 import struct
 from collections.abc import Iterable, Iterator
@@ -55,7 +56,9 @@ def plan(call: Call, reader: Any, partitions: Any, columns: list[int]) -> bytes:
         schema = scanned(call, columns)
         reader.prune(schema.names)
     common = pickled((reader, schema, selected(call, columns), call.name), call)
-    return framed([common, *(b"T" + pickled(partition, call) for partition in partitions)])
+    is_shared = call.is_store and hasattr(reader, "local_paths")
+    needs = [b"L" + b"\0".join(map(os.fsencode, reader.local_paths(partitions)))] if is_shared else []
+    return framed([common, *needs, *(b"T" + pickled(partition, call) for partition in partitions)])
 
 
 def plan_batch(call: Call, columns: list[int]) -> bytes:

@@ -17,6 +17,9 @@ A request is a letter, a nested list of words, and sometimes bytes.
               B streams                 create a writer
               L stream                  return the position that the store has, if any
               W stream start end        write a batch
+              K stream start end        plan it instead; return nothing, or a directory and then a pickled PartWriter
+              U bytes                   write rows as for W with that PartWriter, and return its pickled files
+              M bytes                   commit the planned batch with a series of those
               X                         close the reader or the writer
     Response  S bytes                   the result
               E kind message            the request has failed
@@ -24,7 +27,8 @@ A request is a letter, a nested list of words, and sometimes bytes.
               V                         the request needs the values of an expression; see engine.py
               I                         W needs rows: `R` and a batch follow, or `Z` at the end
 
-A plan is a list of byte strings: what its tasks share, and then `T` and a task, or `A` and columns.
+A plan is a list of byte strings: what its tasks share, and then `T` and a task, or `A` and columns. If other workers can run
+the tasks, `L` and the local paths that those need, between NUL bytes, comes before them.
 """
 from __future__ import annotations
 
@@ -88,6 +92,10 @@ class Requests:
             return words[1] if words[1:] else str(self.open.initial())
         elif operation == b"B":
             self.open = module("writing").Sink(self.call, words[0] == "true")
+        elif operation == b"U":
+            return bytes(module("writing").write_part(self.call, rest))
+        elif operation == b"M":
+            self.open.commit(rest)
         elif operation == b"X":
             self.close()
         else:
@@ -105,7 +113,8 @@ class Requests:
             return self.open.commit(words[0])
         if operation == b"L":
             return self.open.position(words[0])
-        return self.open.write(module("base").Step(words[0] or None, int(words[1]), int(words[2])))
+        step = module("base").Step(words[0] or None, int(words[1]), int(words[2]))
+        return self.open.plan(step) if operation == b"K" else self.open.write(step)
 
     def respond(self, reader: Reader) -> bytes:
         operation, words = reader.take(1), array_type(STRING, False).read_nested(reader, False)

@@ -1,6 +1,8 @@
 """Passes the rows of a write to the writer of a data source."""
 from __future__ import annotations
 
+import io
+import os
 import pickle
 from collections.abc import Iterator
 from typing import Any
@@ -16,6 +18,7 @@ from _millrace.stores import batches
 from _millrace.stores.base import Step, StoreWriter
 from _millrace.stores.call import Call
 from _millrace.stores.errors import StoreError
+from _millrace.stores.reading import framed
 
 
 def received(schema: Any) -> Iterator[Any]:
@@ -88,6 +91,10 @@ def last_changes(table: Any, key: list[str]) -> tuple[Any, Any]:
     return rows.take(upserts), rows.select(key).take(deletions)
 
 
+def write_part(call: Call, part: bytes) -> bytes:
+    return pickle.dumps(pickle.loads(part).write(received(batches.arrow_schema(call.schema)), call.context))
+
+
 class Sink:
     """The writer of a batch write or of a running query."""
 
@@ -112,6 +119,22 @@ class Sink:
             self.writer.apply(*last_changes(pyarrow.Table.from_batches(received(schema), schema), self.key), step)
         elif self.writer:
             self.writer.write(received(self.schema), step)
+
+    def plan(self, step: Step) -> bytes:
+        part = self.writer.plan(step) if self.writer else None
+        return framed([os.fsencode(part.directory)]) + pickle.dumps(part) if part else b""
+
+    def commit(self, results: bytes) -> None:
+        stream = io.BytesIO(results)
+        files = {}
+        while stream.tell() < len(results):
+            files.update(pickle.load(stream))
+
+        if missing := [path for path in files if path.startswith("/") and not os.path.exists(path)]:
+            raise StoreError(f"the driver cannot find the file {missing[0]}, which another worker has written; mount that "
+                             "directory on all workers, or remove it from spark.millrace.sharedPaths")
+        if self.writer:
+            self.writer.commit(list(files.values()))
 
     def close(self) -> None:
         if self.writer:

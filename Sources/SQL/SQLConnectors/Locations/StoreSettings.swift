@@ -2,7 +2,7 @@ internal import MillraceAWS
 package import SQLPython
 
 /// The settings for buckets and HDFS. Files, Delta Lake and Iceberg all take theirs from here.
-package struct StoreSettings: Hashable, Sendable {
+package struct StoreSettings: Codable, Hashable, Sendable {
     package static let bucketPrefix = "fs.s3a."
     /// The root of `hdfs:///PATH`.
     package static let defaultHDFS = "hdfs://"

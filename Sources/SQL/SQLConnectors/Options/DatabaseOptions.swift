@@ -44,6 +44,12 @@ package enum DatabaseOptions {
     private static let reading = [
         ConnectorOption(spark: ["query"], .text, "A query to read instead of `dbtable`."),
         ConnectorOption(
+            spark: ["partitionColumn"], .text,
+            "A number, date or timestamp column of PostgreSQL. A job's processes read its ranges."),
+        ConnectorOption(spark: ["numPartitions"], .text, "The number of those ranges."),
+        ConnectorOption(spark: ["lowerBound"], .text, "Places the ranges. It excludes no row."),
+        ConnectorOption(spark: ["upperBound"], .text, "Places the ranges. It excludes no row."),
+        ConnectorOption(
             spark: ["sessionInitStatement"], .text, "Statements that run before each read."),
         ConnectorOption(
             spark: ["preferTimestampNTZ"], .flag, default: "false",
@@ -94,8 +100,7 @@ package enum DatabaseOptions {
             "scan.partition.", "sink.buffer-flush.", "sink.max-retries",
         ],
         ignoredInSpark: [
-            "partitionColumn", "lowerBound", "upperBound", "numPartitions", "fetchsize",
-            "batchsize", "isolationLevel", "pushDownAggregate", "pushDownOffset",
+            "fetchsize", "batchsize", "isolationLevel", "pushDownAggregate", "pushDownOffset",
             "pushDownTableSample", "stringtype", "reWriteBatchedInserts",
         ])
 }

@@ -39,7 +39,8 @@ package final class DataSourcePool: Sendable {
         let imports: String
     }
 
-    package static let idleMax = 4
+    /// Each thread of the lanes can use a process in every round.
+    package static let idleMax = max(ResourceSettings.processors, 4)
 
     private let runtime: PythonRuntime
     private let role: PythonLauncher.Role
@@ -158,14 +159,15 @@ package final class DataSourceProcess {
 
     /// Runs a write. The next rows are encoded while the writer works on the previous ones.
     /// - Parameter addRows: Calls its argument after it has appended a row to `buffers`.
-    package func write(
-        _ words: [String], operation: Unicode.Scalar = "W", through buffers: ArrowBuffers,
-        addRows: (() throws -> Void) throws -> Void
-    ) throws {
-        try post(operation, words)
-        var wantsRows = true
+    @discardableResult package func write(
+        _ words: [String], _ parts: [ArraySlice<UInt8>] = [], operation: Unicode.Scalar = "W",
+        through buffers: ArrowBuffers, addRows: (() throws -> Void) throws -> Void
+    ) throws -> ArraySlice<UInt8> {
+        try post(operation, words, parts)
+        var result: ArraySlice<UInt8>?
+        var wantsRows: Bool { result == nil }
         func flush(_ operation: Unicode.Scalar) throws {
-            if wantsRows { wantsRows = try receive() == nil }
+            if wantsRows { result = try receive() }
             PythonProcess.begin(request, operation)
             try buffers.move(to: request)
             if wantsRows { try post() }
@@ -176,6 +178,7 @@ package final class DataSourceProcess {
         }
         if buffers.rowCount > 0 { try flush("R") }
         while wantsRows { try flush("Z") }
+        return result ?? []
     }
 
     private func post() throws(DataSourceError) {

@@ -35,12 +35,18 @@ package struct DataSourceSink: SinkConnector {
     }
 
     package func open(_ context: ConnectorContext) throws -> Writer {
+        let writer = try openForParts(context)
+        try presenting { _ = try writer.process.send("B", ["\(isStream)"]) }
+        return writer
+    }
+
+    /// A writer that can only write the parts that another one has planned.
+    package func openForParts(_ context: ConnectorContext) throws -> Writer {
         let words = try call.words { try context.value(of: Secret($0)) }
         return try presenting {
             let process = try pool.take(for: call) { context.isCancelled }
             process.locations.secrets = { try context.valueIfPresent(of: Secret($0)) }
             try process.send("O", words)
-            try process.send("B", ["\(isStream)"])
             return Writer(self, process)
         }
     }
@@ -51,7 +57,7 @@ package struct DataSourceSink: SinkConnector {
 
     package final class Writer: SinkWriter {
         private let sink: DataSourceSink
-        private let process: DataSourceProcess
+        fileprivate let process: DataSourceProcess
 
         fileprivate init(_ sink: DataSourceSink, _ process: DataSourceProcess) {
             self.sink = sink
@@ -71,7 +77,7 @@ package struct DataSourceSink: SinkConnector {
             let buffers = ArrowBuffers(sink.types)
             let decode = sink.makeDecoder()
             let words = [name(of: batch.partition), "\(batch.from)", "\(batch.to)"]
-            try sink.presenting {
+            _ = try sink.presenting {
                 try process.write(words, through: buffers) { didAppend in
                     try batch.forEach { record in
                         buffers.append(try decode(record))
@@ -79,6 +85,38 @@ package struct DataSourceSink: SinkConnector {
                     }
                 }
             }
+        }
+
+        /// Starts a write whose data files come from several processes.
+        /// - Returns: where they go, and the argument of `write(part:)`; nil if that is impossible.
+        package func plan(
+            _ partition: OutboxPartition, from: Int64, to: Int64
+        ) throws -> (location: String, part: [UInt8])? {
+            var plan = try sink.presenting {
+                try process.send("K", [name(of: partition), "\(from)", "\(to)"])
+            }
+            return plan.takeFramed().map { (String(decoding: $0, as: UTF8.self), Array(plan)) }
+        }
+
+        /// - Parameter nextRow: Returns a row in `ValueWriter`'s encoding, or nil at the end.
+        /// - Returns: what `commit` needs.
+        package func write(part: [UInt8], nextRow: () -> Bytes?) throws -> [UInt8] {
+            let buffers = ArrowBuffers(sink.types)
+            return try sink.presenting {
+                let result = try process.write([], [part[...]], operation: "U", through: buffers) {
+                    didAppend in
+                    while let row = nextRow() {
+                        buffers.append(row)
+                        try didAppend()
+                    }
+                }
+                return Array(result)
+            }
+        }
+
+        /// Ends the planned write.
+        package func commit(_ results: [[UInt8]]) throws {
+            try sink.presenting { _ = try process.send("M", [], results.map { $0[...] }) }
         }
 
         package func close() { process.finish() }

@@ -7,7 +7,7 @@ internal import SparkRuntime
 internal import SparkWire
 
 /// An absolute path on this host, in a bucket or in HDFS.
-struct FileAddress: Hashable, Sendable, CustomStringConvertible {
+struct FileAddress: Codable, Hashable, Sendable, CustomStringConvertible {
     /// `s3a://BUCKET`, `gs://BUCKET` or `hdfs://HOST:PORT`; nil for this host.
     private(set) var bucket: String?
     var names: [String] = []

@@ -14,6 +14,8 @@ struct ListedFile {
     /// The names and values of the partition directories above it; nil is NULL.
     let partition: [(name: String, value: String?)]
 
+    /// What the path of `entry` is relative to.
+    var directory: FileAddress { pool.directory }
     var isMissing: Bool { (try? store.exists(entry.path)) == false }
 
     /// An estimate of the size without compression.
@@ -168,6 +170,16 @@ final class FileListing {
         let pool = try pool(at: address.replacing(names: address.names.dropLast()))
         let depth = root.contains(address) ? address.names.count - root.names.count : 0
         return try pool.shared.entry(name).map { file($0, in: pool, at: address, depth: depth) }
+    }
+
+    /// A file that the driver has listed.
+    func file(_ given: FileSplit.File) throws -> ListedFile {
+        var entry = FileEntry(path: given.path, size: given.size, version: given.version)
+        entry.modified = given.modified
+        let pool = try pool(at: given.directory)
+        return ListedFile(
+            url: given.url, entry: entry, store: pool.shared, pool: pool,
+            partition: zip(given.partitionNames, given.partitionValues).map { ($0, $1) })
     }
 
     /// Whether the path can match files in a directory.

@@ -1,5 +1,6 @@
 internal import MillraceBase
 internal import MillraceConnectors
+internal import MillraceStreamCore
 internal import MillraceStreams
 internal import SQLConnectors
 internal import SQLEngine
@@ -12,7 +13,7 @@ internal import SparkWire
 /// Reads files one after the other. A column with the name of one of a file's partition
 /// directories has that directory's value, and the other columns are in the file. The paths after
 /// the table's columns are those of `FileColumn`.
-final class FileScan: SparkRuntime.RowReader {
+final class FileScan: Scan {
     /// Adds the next rows of a file, and returns false at its end.
     private typealias Step = () throws -> Bool
 
@@ -39,6 +40,8 @@ final class FileScan: SparkRuntime.RowReader {
     /// The number of a result of `split`.
     private let piece: Int?
     private var files: ArraySlice<ListedFile>
+    /// What a split reads of its only file.
+    private var part = FileSplit.Part()
     /// The rest of the first file, in one of three forms, once it is open.
     private var records: TextRecords?
     private var rowGroups: RowGroups?
@@ -104,19 +107,27 @@ final class FileScan: SparkRuntime.RowReader {
     private func open(_ file: ListedFile) throws {
         guard !isOpen else { return }
         if table.options.format == .parquet {
-            let parquet = try ParquetFile(file.entry, in: file.store)
-            let groups = try ParquetFileReader.groups(
-                of: parquet, matching: filters, fields: table.fields,
-                partitionColumns: Array(table.directoryTexts(of: file).keys),
-                isCaseSensitive: table.options.isCaseSensitive)
+            let (parquet, groups) = try openParquet(file)
             rowGroups = RowGroups(file: parquet, groups: groups[...])
         } else if table.options.format == .avro {
             blocks = try AvroRecords(file)
         } else {
-            records = try TextRecords(file, options: table.options, warn: warn)
+            records = try TextRecords(file, options: table.options, lines: part.lines, warn: warn)
+            guard part.lines?.lowerBound ?? 0 == 0 else { return }
             isHeaderNext = table.options.format == .csv && table.options.flag("header")
             if table.options.format != .text { checkLayout(of: file) }
         }
+    }
+
+    private func openParquet(_ file: ListedFile) throws -> (file: ParquetFile, needed: [Int]) {
+        let parquet = try ParquetFile(file.entry, in: file.store)
+        let groups =
+            try part.rowGroups
+            ?? ParquetFileReader.groups(
+                of: parquet, matching: filters, fields: table.fields,
+                partitionColumns: Array(table.directoryTexts(of: file).keys),
+                isCaseSensitive: table.options.isCaseSensitive)
+        return (parquet, groups)
     }
 
     private func checkLayout(of file: ListedFile) {
@@ -137,7 +148,26 @@ final class FileScan: SparkRuntime.RowReader {
         files = files.dropFirst()
     }
 
-    // MARK: Splitting
+    // MARK: Splits for any process
+
+    func plan(_ sizes: SplitSizes) throws -> ScanPlan? {
+        guard files.allSatisfy({ table.isShared($0.directory) }) else { return nil }
+
+        let splitter = FileSplitter(options: table.options, rowGroups: openParquet)
+        return ScanPlan(
+            shared: try table.access.description(),
+            splits: try splitter.splits(of: Array(files), sizes))
+    }
+
+    func reader(of content: [UInt8]) throws -> any SparkRuntime.RowReader {
+        let split = try FileSplit.read(content)
+        let scan = FileScan(pieceOf: self)
+        scan.part = split.part
+        scan.files = try split.files.map { try table.listings[0].file($0).lent(to: scan) }[...]
+        return scan
+    }
+
+    // MARK: Pieces for the lanes of this process
 
     func split(bytes: Int) throws -> RowSplit {
         let options = table.options
@@ -313,16 +343,16 @@ final class FileScan: SparkRuntime.RowReader {
                 }
                 let fits = decoder.add(record, to: output, complete: complete)
                 if let cause = decoder.refusal {
-                    throw BadFile("record \(records.number): \(cause)")
+                    throw BadFile("\(records.place): \(cause)")
                 }
                 guard !fits else { return }
                 guard !format.failsFast else {
-                    throw file.malformed(at: records.number, cause: decoder.firstMismatch)
+                    throw file.malformed(at: records.place, cause: decoder.firstMismatch)
                 }
                 guard reportsMalformed else { return }
                 warnOnce(
                     .malformed,
-                    "record \(records.number) of \(file.url) does not fit the schema, so values "
+                    "\(records.place) of \(file.url) does not fit the schema, so values "
                         + "are NULL or lost: \(decoder.firstMismatch); to choose what happens, set "
                         + "the option mode")
             }
@@ -458,10 +488,10 @@ extension ListedFile {
         ]
     }
 
-    func malformed(at record: Int, cause: String = "fix it") -> SparkError {
+    func malformed(at record: String, cause: String = "fix it") -> SparkError {
         SparkError(
             .runtime,
-            "[FAILED_READ_FILE.NO_HINT] [MALFORMED_RECORD_IN_PARSING] record \(record) of \(url) "
+            "[FAILED_READ_FILE.NO_HINT] [MALFORMED_RECORD_IN_PARSING] \(record) of \(url) "
                 + "is malformed or does not fit the schema: \(cause), or set the option mode to "
                 + "PERMISSIVE or DROPMALFORMED")
     }

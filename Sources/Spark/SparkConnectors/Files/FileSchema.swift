@@ -119,7 +119,7 @@ struct FileSchema {
         for file in files {
             try scan(file, skipKnown: inference.countKnown) { record, line in
                 guard !inference.add(record), format.failsFast else { return true }
-                throw file.malformed(at: line)
+                throw file.malformed(at: "record \(line)")
             }
         }
         let fields = inference.fields

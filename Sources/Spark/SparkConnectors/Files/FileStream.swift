@@ -32,6 +32,7 @@ final class FileStream: SparkFileSource {
     private(set) var pollInterval = 0.1
 
     let waitsForData = true
+    var isShared: Bool { table.isShared }
 
     init(_ table: FileTable) throws(SparkError) {
         self.table = table

@@ -16,6 +16,8 @@ package final class FileStreamSink: BatchSink {
         let id: String
         var firstBatchID: Int64
         let isStopping: @Sendable () -> Bool
+        /// The last result of `plan`.
+        var planned: HiddenFiles?
         /// The batch that waits for its commit.
         var staged: StagedBatch?
         /// The last committed batch.
@@ -32,6 +34,11 @@ package final class FileStreamSink: BatchSink {
         /// A hidden name continues with the batch, the attempt and the file's number. It has no
         /// extension, so a pattern such as `*.parquet` does not match it.
         var hiddenPrefix: String { ".millrace-staged-\(id)-" }
+
+        /// Starts the hidden names of another attempt.
+        func newPrefix(of batchID: Int64) -> String {
+            "\(hiddenPrefix)\(batchID)-\(Uuid.random().low.padded(16, radix: 16))-"
+        }
 
         /// Starts the visible names of a batch.
         func stem(of batchID: Int64) -> String { "part-\(batchID.padded(5))-\(id)" }
@@ -116,31 +123,15 @@ package final class FileStreamSink: BatchSink {
 
     package func write(_ rows: StoredRows, batchID: Int64, isCancelled: () -> Bool) throws {
         guard let run = run.withLock({ $0 }) else { return }
-        let isFirst = batchID == run.firstBatchID
-        guard rows.count > 0 || isFirst || run.lastLoggedID != nil else { return }
+        guard rows.count > 0 || batchID == run.firstBatchID || run.lastLoggedID != nil else {
+            return
+        }
         // Spark has published this batch, and stopped before its commit.
         guard batchID > run.lastLoggedID ?? -1 else { return }
 
         let store = try store(at: target.address)
-        let contents = try target.contents()
-        let stem = run.stem(of: batchID)
         let parts = rows.count > 0 ? try target.parts(of: rows, isCancelled: isCancelled) : []
-        var batch = StagedBatch(
-            directory: target.address.description,
-            prefix: "\(run.hiddenPrefix)\(batchID)-\(Uuid.random().low.padded(16, radix: 16))-",
-            paths: parts.map { part in
-                let own =
-                    part.partition == 0 ? "" : "-" + part.partition.padded(5)
-                return FileWrite.path(of: part, stem: stem + own, contents)
-            })
-        if run.lastLoggedID != nil { batch.loggedID = batchID }
-        // After the commit, an impossible path would stop every later run too.
-        try batch.paths.forEach(store.checkPath)
-        batch.historyID = try confirmHistory(of: run, in: store, addsFiles: !parts.isEmpty)
-        if isFirst {
-            let replaced = Set(batch.paths.map { Array($0.utf8) })
-            batch.obsolete = run.repeatedPaths.filter { !replaced.contains(Array($0.utf8)) }
-        }
+        let batch = try stage(parts, as: batchID, under: run.newPrefix(of: batchID), run, store)
         let files = zip(batch.files, parts).map { (path: $0.name, part: $1) }
         do {
             try target.write(files, to: store, at: target.address, isCancelled: isCancelled)
@@ -150,6 +141,53 @@ package final class FileStreamSink: BatchSink {
             throw error
         }
         self.run.withLock { $0?.staged = batch }
+    }
+
+    package var isShared: Bool { configured.isShared(configured.address) }
+
+    package func plan(batchID: Int64) -> (any Write)? {
+        let target = target
+        return run.withLock { run in
+            guard let current = run, batchID > current.lastLoggedID ?? -1 else { return nil }
+            run?.planned = HiddenFiles(
+                target, in: target.address, prefix: current.newPrefix(of: batchID))
+            return run?.planned
+        }
+    }
+
+    package func commit(_ results: [[UInt8]], batchID: Int64) throws -> Bool {
+        guard let run = run.withLock({ $0 }), let planned = run.planned else { return false }
+
+        let files = try planned.files(in: results)
+        var batch = try stage(
+            files.map(\.part), as: batchID, under: planned.prefix, run, store(at: target.address))
+        batch.suffixes = files.map(\.suffix)
+        self.run.withLock { [batch] in $0?.staged = batch }
+        return true
+    }
+
+    /// Chooses the paths of a batch's files, and checks that they can be published.
+    private func stage(
+        _ parts: [FilePart], as batchID: Int64, under prefix: String, _ run: Run,
+        _ store: any RenamingFileStore
+    ) throws -> StagedBatch {
+        let contents = try target.contents()
+        let stem = run.stem(of: batchID)
+        var batch = StagedBatch(
+            directory: target.address.description, prefix: prefix,
+            paths: parts.map { part in
+                let own = part.partition == 0 ? "" : "-" + part.partition.padded(5)
+                return FileWrite.path(of: part, stem: stem + own, contents)
+            })
+        if run.lastLoggedID != nil { batch.loggedID = batchID }
+        // After the commit, an impossible path would stop every later run too.
+        try batch.paths.forEach(store.checkPath)
+        batch.historyID = try confirmHistory(of: run, in: store, addsFiles: !parts.isEmpty)
+        if batchID == run.firstBatchID {
+            let replaced = Set(batch.paths.map { Array($0.utf8) })
+            batch.obsolete = run.repeatedPaths.filter { !replaced.contains(Array($0.utf8)) }
+        }
+        return batch
     }
 
     package func commitNote() throws -> [UInt8]? { try run.withLock { $0?.staged }?.json }
@@ -254,9 +292,6 @@ package final class FileStreamSink: BatchSink {
     }
 
     private func store(at address: FileAddress) throws -> any RenamingFileStore {
-        guard let store = try target.store(at: address) as? any RenamingFileStore else {
-            throw SparkError(.runtime, "\(address) is not a directory or a bucket")
-        }
-        return store
+        try target.renamingStore(at: address)
     }
 }

@@ -10,6 +10,7 @@ package final class FileTable {
     let fields: [SQLField]
     let options: FileOptions
     let listings: [FileListing]
+    let access: StoreAccess
     let warn: @Sendable (String) -> Void
     /// A stream warns of a malformed record once, not in each trigger.
     let reportedWarnings = ScanWarnings.Reported()
@@ -27,6 +28,7 @@ package final class FileTable {
     ) throws(SparkError) {
         self.fields = fields
         self.options = options
+        self.access = access
         self.warn = warn
         listings = try addresses.map { address throws(SparkError) in
             try FileListing(address, options: options) {
@@ -36,9 +38,12 @@ package final class FileTable {
     }
 
     /// Takes a table with the options that `resolve` has returned.
-    convenience init(_ table: TableDefinition, _ context: ScanContext) throws(SparkError) {
+    /// - Parameter access: Set in an executor, where the table's own does not exist.
+    convenience init(
+        _ table: TableDefinition, _ context: ScanContext, access: StoreAccess? = nil
+    ) throws(SparkError) {
         guard let format = table[option: "Format"].flatMap(FileFormat.init),
-            let access = table[option: "Access"].flatMap(StoreAccess.init)
+            let access = access ?? table[option: "Access"].flatMap(StoreAccess.init)
         else { throw SparkError(.analysis, "the table does not describe files") }
         let paths = table.options.filter { $0.key.hasPrefix("Path") }
         let values = table.options.filter { $0.key.first?.isLowercase == true }
@@ -146,6 +151,14 @@ extension FileTable: FilteringSource {
     func push(_ request: StoreRequest, isRead: Bool) -> StoreResponse {
         if let settings { skipping = FileSkipping(request, options: options, settings: settings) }
         return skipping.response
+    }
+
+    var isShared: Bool { listings.allSatisfy { isShared($0.address) } }
+
+    /// A worker that lacks the mount must not take its files for removed.
+    func isShared(_ address: FileAddress) -> Bool {
+        address.bucket != nil
+            || access.sharedPaths.contains(address) && !options.flag("ignoremissingfiles")
     }
 
     private func neededFiles() throws -> [ListedFile] {

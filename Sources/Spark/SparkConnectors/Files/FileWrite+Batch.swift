@@ -7,14 +7,29 @@ internal import Synchronization
 
 // `DataFrame.write`.
 extension FileWrite {
+    /// The files of a query.
+    private enum Output {
+        case unwritten([FilePart])
+        /// The processes of the job have written them.
+        case hidden(HiddenFiles, [HiddenFiles.File])
+
+        var parts: [FilePart] {
+            switch self {
+            case .unwritten(let parts): parts
+            case .hidden(_, let files): files.map(\.part)
+            }
+        }
+    }
 
     private static let marker = "_SUCCESS"
+    private static let hiddenPrefix = ".millrace-write-"
 
     /// Computes all rows and then writes them, so a failed query changes nothing.
     /// - Parameter didList: Gets the old files before a query that overwrites its own input.
     package func run(
         mode: SaveMode, readsTarget: Bool = false, didList: (Set<String>) -> Void = { _ in },
-        isCancelled: () -> Bool, rows compute: () throws(SparkError) -> StoredRows
+        isCancelled: () -> Bool,
+        compute: (QueryResult.Planner?) throws(SparkError) -> QueryResult
     ) throws(SparkError) {
         do {
             let store = try store()
@@ -35,13 +50,15 @@ extension FileWrite {
             let known = replacesInput ? try visiblePaths(in: store) : nil
             if let known { didList(known) }
 
-            let parts = try parts(of: try compute(), isCancelled: isCancelled)
+            var attempts: [HiddenFiles] = []
+            defer { attempts.forEach(removeRest) }
+            let output = try output(of: compute, attempts: &attempts, isCancelled)
             if address.bucket == nil, replacesAll || address.localType == nil,
-                try replaceDirectory(with: parts, known: known, isNew: !replacesAll, isCancelled)
+                try replaceDirectory(with: output, known: known, isNew: !replacesAll, isCancelled)
             {
                 return
             }
-            let directories = Set(parts.map { Array($0.directory.utf8) })
+            let directories = Set(output.parts.map { Array($0.directory.utf8) })
             let old =
                 mode != .overwrite
                 ? []
@@ -50,10 +67,82 @@ extension FileWrite {
                     return isDirectory || replacesAll || directories.contains(Array(directory.utf8))
                 }
             try checkArrivals(since: known, among: old, in: store)
-            try add(parts, to: store, at: address, isCancelled)
+            switch output {
+            case .unwritten(let parts): try add(parts, to: store, at: address, isCancelled)
+            case .hidden(let write, let files):
+                try publish(files, of: write, in: write.directory, below: address)
+            }
             try old.forEach(store.remove)
             try store.write(Self.marker, contents: [])
         } catch { throw SparkError(running: error) }
+    }
+
+    private func output(
+        of compute: (QueryResult.Planner?) throws(SparkError) -> QueryResult,
+        attempts: inout [HiddenFiles], _ isCancelled: () -> Bool
+    ) throws -> Output {
+        // A new local directory must not exist before it is complete.
+        var directory = address
+        while directory.bucket == nil, directory.localType != S_IFDIR, !directory.names.isEmpty {
+            directory.names.removeLast()
+        }
+
+        var planned: [HiddenFiles] = []
+        defer { attempts = planned }
+        let plan: QueryResult.Planner = { [directory] in
+            let prefix = Self.hiddenPrefix + Uuid.random().standardText + "-"
+            planned.append(HiddenFiles(self, in: directory, prefix: prefix))
+            return planned.last
+        }
+
+        switch try compute(isShared(directory) ? plan : nil) {
+        case .rows(let rows): return .unwritten(try parts(of: rows, isCancelled: isCancelled))
+        case .stored(let results):
+            let write = planned[planned.count - 1]
+            return .hidden(write, try write.files(in: results))
+        }
+    }
+
+    /// Removes the files of an attempt that are still hidden, as far as the store allows.
+    private func removeRest(of attempt: HiddenFiles) {
+        guard let store = try? renamingStore(at: attempt.directory) else { return }
+        try? store.names(startingWith: attempt.prefix).forEach(store.remove)
+    }
+
+    /// Gives hidden files their paths. After a failure, it removes them again.
+    /// - Parameter directory: Has the hidden files, and contains `location`.
+    private func publish(
+        _ files: [HiddenFiles.File], of write: HiddenFiles, in directory: FileAddress,
+        below location: FileAddress
+    ) throws {
+        let start = location.names.dropFirst(directory.names.count).map { $0 + "/" }.joined()
+        let batch = StagedBatch(
+            directory: directory.description, prefix: write.prefix,
+            paths: try newPaths(of: files.map(\.part)).map { start + $0 },
+            suffixes: files.map(\.suffix))
+        let store = try renamingStore(at: directory)
+        do {
+            let missing = try batch.publish(batch.files, in: store) {
+                try renamingStore(at: directory)
+            }
+            // A repeated request finds no file if its first attempt has succeeded.
+            guard let lost = try missing.first(where: { try !store.exists($0) }) else { return }
+            throw SparkError(
+                .runtime,
+                "[CONCURRENT_WRITE] Another process has removed the rows for \(directory)/\(lost) "
+                    + "before they were published. Nothing was written; run it again.")
+        } catch {
+            for path in batch.paths { try? store.remove(path) }
+            throw error
+        }
+    }
+
+    private func newPaths(of parts: [FilePart]) throws -> [String] {
+        let contents = try contents()
+        let id = Uuid.random().standardText
+        return parts.map {
+            Self.path(of: $0, stem: "part-\($0.partition.padded(5))-\(id)", contents)
+        }
     }
 
     /// Prepares a path for a model, which consists of several writes below it.
@@ -81,8 +170,9 @@ extension FileWrite {
     private func exists(in store: any ManagedFileStore) throws -> Bool {
         guard address.bucket != nil else { return address.localType != nil }
         var isUsed = false
-        _ = try paths(in: store) { _, _ in
-            isUsed = true
+        _ = try paths(in: store) { path, _ in
+            // A killed write can leave hidden files.
+            isUsed = isUsed || !path.hasPrefix(Self.hiddenPrefix)
             return false
         }
         return isUsed
@@ -103,12 +193,7 @@ extension FileWrite {
         _ parts: [FilePart], to store: any ManagedFileStore, at location: FileAddress,
         _ isCancelled: () -> Bool
     ) throws {
-        let contents = try contents()
-        let id = Uuid.random().standardText
-        let files = parts.map { part in
-            let stem = "part-\(part.partition.padded(5))-\(id)"
-            return (path: Self.path(of: part, stem: stem, contents), part: part)
-        }
+        let files = zip(try newPaths(of: parts), parts).map { (path: $0, part: $1) }
         let written = Mutex<[String]>([])
         do {
             try write(files, to: store, at: location, isCancelled: isCancelled) { path in
@@ -124,7 +209,7 @@ extension FileWrite {
     /// - Parameter isNew: Whether files that another writer has put there meanwhile must stay.
     /// - Returns: false if that is not possible there, as at a mount point.
     private func replaceDirectory(
-        with parts: [FilePart], known: Set<String>?, isNew: Bool, _ isCancelled: () -> Bool
+        with output: Output, known: Set<String>?, isNew: Bool, _ isCancelled: () -> Bool
     ) throws -> Bool {
         let target = SystemFiles.resolved(address.path) ?? address.path
         guard let staging = StagingDirectory(replacing: target) else { return false }
@@ -133,7 +218,17 @@ extension FileWrite {
 
         let location = try FileAddress(staging.path)
         let store = try store(at: location)
-        try add(parts, to: store, at: location, isCancelled)
+        switch output {
+        case .unwritten(let parts): try add(parts, to: store, at: location, isCancelled)
+        case .hidden(let write, let files):
+            // The files keep their first names, in case the exchange turns out to be impossible.
+            for name in files.map({ "/" + write.prefix + $0.suffix }) {
+                guard link(write.directory.path + name, staging.path + name) == 0 else {
+                    return false
+                }
+            }
+            try publish(files, of: write, in: location, below: location)
+        }
         try store.write(Self.marker, contents: [])
 
         let exchange = DirectoryExchange(staging: staging, target: target)

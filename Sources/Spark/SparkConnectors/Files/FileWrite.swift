@@ -16,12 +16,17 @@ package struct FileWrite: Sendable {
     /// The positions of the partition columns.
     let partitions: [Int]
     let fields: [SQLField]
+    /// These are as the program has given them.
+    let schema: [SparkField]
+    let givenOptions: [String: String]
     private var footer: [String: String] = [:]
     private var avro: AvroLayout?
     let division: Division
     let threads: Int
     private let access: StoreAccess
     let session: FileSession
+    /// Whether the program has left the number of files open.
+    package var isDivisible = false
     /// Ends the wait for a bucket that is in trouble.
     package var isStopping: @Sendable () -> Bool = { false }
 
@@ -41,6 +46,9 @@ package struct FileWrite: Sendable {
         access = StoreAccess(options: given, in: session)
         address = try access.address(of: path)
         self.fields = fields
+        let all = Nullability(children: flags)
+        schema = fields.enumerated().map { SparkField($1.name, $1.type, all[child: $0]) }
+        givenOptions = given
         self.session = session
         self.division = division
         self.threads = threads
@@ -71,10 +79,7 @@ package struct FileWrite: Sendable {
         }
         try dataFields.checkStorable(as: format, isRead: false)
 
-        let all = Nullability(children: flags)
-        let stored = dataColumns.map {
-            SparkField(fields[$0].name, fields[$0].type, all[child: $0])
-        }
+        let stored = dataColumns.map { schema[$0] }
         if format == .parquet { footer = FooterSchema.properties(for: stored) }
         do {
             if format == .avro { avro = try AvroLayout(stored, options: options, in: session) }
@@ -93,6 +98,18 @@ package struct FileWrite: Sendable {
 
     func store(at other: FileAddress? = nil) throws -> any ManagedFileStore {
         try access.store(at: other ?? address, warn: session.warn, isStopping: isStopping)
+    }
+
+    func renamingStore(at address: FileAddress) throws -> any RenamingFileStore {
+        guard let store = try store(at: address) as? any RenamingFileStore else {
+            throw SparkError(.runtime, "\(address) is not a directory or a bucket")
+        }
+        return store
+    }
+
+    /// Whether every process can write its own files there.
+    func isShared(_ directory: FileAddress) -> Bool {
+        isDivisible && access.sharedPaths.contains(directory)
     }
 
     /// Refuses to add files that Spark would not read.

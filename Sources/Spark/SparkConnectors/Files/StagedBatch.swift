@@ -13,9 +13,11 @@ struct StagedBatch: Codable, Sendable, StatusRecord {
 
     /// The address of the output directory.
     var directory: String
-    /// Starts the hidden names, which end with their positions in `paths`.
+    /// Starts the hidden names, which end with their `suffixes` or else their positions in `paths`.
     var prefix: String
     var paths: [String]
+    /// Set if several processes have written the files. Releases before 0.6.0 do not store it.
+    var suffixes: [String]?
     /// Visible files that Millrace 0.3.0 wrote for this batch, and that `paths` does not replace.
     var obsolete: [String] = []
     /// `OutputHistory.id`, once the directory has output. Releases before 0.5.0 do not store it.
@@ -26,7 +28,7 @@ struct StagedBatch: Codable, Sendable, StatusRecord {
     var loggedID: Int64?
 
     var files: [(name: String, path: String)] {
-        paths.enumerated().map { ("\(prefix)\($0)", $1) }
+        zip(suffixes ?? paths.indices.map { "\($0)" }, paths).map { (prefix + $0, $1) }
     }
 
     /// Makes files visible.

@@ -1,5 +1,6 @@
 internal import Glibc
 package import MillraceConnectors
+internal import MillraceStreamCore
 internal import MillraceStreams
 internal import SQLConnectors
 internal import SQLPython
@@ -9,10 +10,13 @@ internal import Synchronization
 
 /// Opens directories, buckets and HDFS with the settings of one read or write.
 struct StoreAccess: Hashable, Sendable {
+    private struct Description: StatusRecord { var settings: StoreSettings }
+
     static let prefix = StoreSettings.bucketPrefix
     /// Plans refer to credentials by their index here, so that they never contain any.
     private static let known = Mutex<[StoreAccess]>([])
 
+    let sharedPaths: SharedPaths
     private let settings: StoreSettings
     private let python: String
 
@@ -20,7 +24,18 @@ struct StoreAccess: Hashable, Sendable {
     init(options: [String: String], catalog: [String: String] = [:], in session: FileSession) {
         settings = StoreSettings(session: session.configuration, catalog: catalog, options: options)
         python = session.python
+        sharedPaths = SharedPaths(session.configuration[SharedPaths.key])
     }
+
+    /// Takes the `description` of a driver, which has decided what is shared.
+    init(described content: [UInt8], python: String) throws {
+        settings = try Description.read(content).settings
+        self.python = python
+        sharedPaths = SharedPaths(nil)
+    }
+
+    /// Its secrets are references, which each worker resolves.
+    func description() throws -> [UInt8] { try Description(settings: settings).json }
 
     init?(id: String) {
         let all = Self.known.withLock { $0 }

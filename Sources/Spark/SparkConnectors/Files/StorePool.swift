@@ -11,7 +11,7 @@ final class StorePool {
 
     /// The client of the query's thread.
     let shared: any ManagedFileStore
-    private let directory: FileAddress
+    let directory: FileAddress
     private let open: (FileAddress) throws -> any ManagedFileStore
     private var loans: [Loan] = []
 

@@ -23,10 +23,17 @@ final class TextRecords {
     private let hasMultilineValues: Bool
     private let warn: (String) -> Void
     private var hasInvalidText = false
+    /// `number` counts the lines that start at this byte or later.
+    private let firstByte: Int
 
-    init(_ file: ListedFile, options: FileOptions, warn: @escaping (String) -> Void) throws {
+    /// - Parameter lines: As in `RecordSplitter`.
+    init(
+        _ file: ListedFile, options: FileOptions, lines: Range<Int>? = nil,
+        warn: @escaping (String) -> Void
+    ) throws {
         let format = options.format
         url = file.url
+        firstByte = lines?.lowerBound ?? 0
         self.warn = warn
         encoding = try options.encoding()
         converter = encoding.isSingleByte ? TextConverter(from: encoding) : nil
@@ -39,13 +46,31 @@ final class TextRecords {
                 ? .endOfFile : options["linesep"].map { .bytes(Array($0.utf8)) } ?? .line,
             quoting: hasMultilineValues ? try options.records(isRead: true)?.quoting : nil,
             comment: comment)
-        splitter = try RecordSplitter(
-            file.entry, in: file.store, framing: framing, encoding: encoding)
+        do {
+            splitter = try RecordSplitter(
+                file.entry, in: file.store, framing: framing, encoding: encoding, lines: lines)
+        } catch is RecordSplitter.RecordTooLong { throw Self.tooLong("a record") }
+    }
+
+    /// Whether a reader can start anywhere after a head of this size. Any header is within it.
+    static func hasDivisibleLines(_ file: ListedFile, options: FileOptions, head: Int) -> Bool {
+        guard FileCompression(path: file.entry.path) == nil, !options.readsWholeFiles,
+            let start = try? TextRecords(file, options: options, lines: 0..<head, warn: { _ in })
+        else { return false }
+        return start.detach(bytes: head, warn: { _ in })?.isBlank == false
+            && start.splitter.hasPlainLines
+    }
+
+    private static func tooLong(_ record: String) -> BadFile {
+        BadFile(
+            "\(record) exceeds the limit of \(RecordSplitter.recordBytesMax >> 20) MiB; check the "
+                + "options multiLine, quote and lineSep")
     }
 
     private init(_ piece: RecordSplitter, of other: TextRecords, warn: @escaping (String) -> Void) {
         splitter = piece
         url = other.url
+        firstByte = other.firstByte
         encoding = other.encoding
         self.warn = warn
         converter = other.converter.map { _ in TextConverter(from: other.encoding) }
@@ -57,6 +82,8 @@ final class TextRecords {
 
     /// The number of the line, or with `multiLine` of the record, that `takeRecord` has.
     private(set) var number = 0
+    /// Names that record in a message.
+    var place: String { "record \(number)" + (firstByte == 0 ? "" : " after byte \(firstByte)") }
     var isFinished: Bool { splitter.isFinished }
 
     /// Passes the start of the text to `body`, before anything is read.
@@ -74,9 +101,8 @@ final class TextRecords {
         do {
             return try splitter.read(upTo: limit) { try emit($0, takeRun, takeRecord) }
         } catch is RecordSplitter.RecordTooLong {
-            throw BadFile(
-                "record \(number + 1) exceeds the limit of \(RecordSplitter.recordBytesMax >> 20) "
-                    + "MiB; check the options multiLine, quote and lineSep")
+            number += 1
+            throw Self.tooLong(place)
         }
     }
 

@@ -1,6 +1,7 @@
 internal import MillraceBase
 internal import MillraceStreamCore
 internal import MillraceStreams
+internal import SQLPython
 package import SparkRuntime
 package import SparkWire
 
@@ -21,7 +22,13 @@ protocol SinkFormat: Sendable {
     var appendedTable: FileAddress? { get }
     /// Nil unless the connector is transactional.
     var destination: SinkDestination? { get }
+    /// As in `BatchSink`.
+    var isShared: Bool { get }
 
+    /// Starts a write whose files come from several processes; nil if that is impossible.
+    func plan(
+        with writer: any SinkWriter, _ partition: OutboxPartition, from: Int64, to: Int64
+    ) throws -> StoreWrite?
     func connector(for run: SinkContext) -> any SinkConnector
     func context(for run: SinkContext) -> ConnectorContext
     func makeEncoder() -> RecordOfRow
@@ -35,6 +42,11 @@ extension SinkFormat {
     var interval: Duration? { nil }
     var appendedTable: FileAddress? { nil }
     var destination: SinkDestination? { nil }
+    var isShared: Bool { false }
+
+    func plan(
+        with writer: any SinkWriter, _ partition: OutboxPartition, from: Int64, to: Int64
+    ) throws -> StoreWrite? { nil }
 
     func failure(_ error: any Error, in context: ConnectorContext) -> SparkError {
         SparkError(.runtime, context.redacted("\(description): \(error)"))
@@ -80,14 +92,42 @@ package final class ConnectorSink: BatchSink {
         run.releaseConnection()
     }
 
+    package var isShared: Bool { format.isShared }
+
+    package func plan(batchID: Int64) throws -> (any SparkRuntime.Write)? {
+        try run?.plan(batchID: batchID)
+    }
+
+    package func commit(_ results: [[UInt8]], batchID: Int64) throws -> Bool {
+        guard let run, try run.commit(results, batchID: batchID) else { return false }
+        run.releaseConnection()
+        return true
+    }
+
     package func close() { run = nil }
 
     /// Writes the result of a batch query, also an empty one.
     package func save(
         _ rows: StoredRows, isCancelled: @escaping @Sendable () -> Bool
     ) throws(SparkError) {
+        try save(isCancelled: isCancelled) { _ in .rows(rows) }
+    }
+
+    /// The same for a query whose processes may store their own rows.
+    package func save(
+        isCancelled: @escaping @Sendable () -> Bool,
+        compute: (QueryResult.Planner?) throws(SparkError) -> QueryResult
+    ) throws(SparkError) {
         let run = SinkRun(format, .batch(isCancelled: isCancelled))
-        try run.reporting { try run.write(rows, batchID: 0) }
+        let plan: QueryResult.Planner = { try run.plan(batchID: 0) }
+        let result = try compute(isShared ? plan : nil)
+        try run.reporting {
+            switch result {
+            case .rows(let rows): try run.write(rows, batchID: 0)
+            // Without a checkpoint, a commit is never repeated.
+            case .stored(let results): _ = try run.commit(results, batchID: 0)
+            }
+        }
     }
 }
 
@@ -107,6 +147,7 @@ private final class SinkRun {
     /// Nil unless the destination stores positions.
     private var written: WrittenBatches?
     private var history: OutputHistory?
+    private var planned: StoreWrite?
 
     init(_ format: any SinkFormat, _ run: SinkContext) {
         self.format = format
@@ -172,6 +213,7 @@ private final class SinkRun {
     }
 
     private func close() {
+        planned = nil
         writer?.close()
         writer = nil
     }
@@ -194,14 +236,47 @@ private final class SinkRun {
         if rows.count > 0 { written?.end = batchID + 1 }
     }
 
-    private func writeOnce(_ rows: StoredRows, batchID: Int64) throws {
+    /// Where `write` can recover from a failure, these two leave the batch to it.
+    func plan(batchID: Int64) throws -> StoreWrite? {
+        try recovering {
+            guard let (writer, first) = try begin(batchID) else { return nil }
+            planned = try format.plan(with: writer, partition, from: first, to: batchID + 1)
+            return planned
+        }
+    }
+
+    func commit(_ results: [[UInt8]], batchID: Int64) throws -> Bool {
+        let isCommitted = try recovering { () -> Bool? in
+            guard let writer = planned.take()?.writer else { return nil }
+            try writer.commit(results)
+            position = batchID + 1
+            written?.end = position
+            return true
+        }
+        return isCommitted == true
+    }
+
+    private func recovering<Value>(_ body: () throws -> Value?) throws -> Value? {
+        do { return try body() } catch {
+            guard canRetry, !context.isCancelled else { throw error }
+            close()
+            return nil
+        }
+    }
+
+    /// - Returns: also where the batch's range starts; nil if the destination has the batch.
+    private func begin(_ batchID: Int64) throws -> (writer: any SinkWriter, first: Int64)? {
         let writer = try open()
         try checkForLostBatches()
         _ = try numbering.writing(batchID).resume(after: position, in: tableName)
-        guard position <= batchID else { return }
-        if connector.guarantee == .atLeastOnce { return try writeInParts(rows, to: writer) }
+        guard position <= batchID else { return nil }
         // Empty batches are not written, so the stored position can be lower than the id.
-        let first = connector.guarantee == .transactional ? position : batchID
+        return (writer, connector.guarantee == .transactional ? position : batchID)
+    }
+
+    private func writeOnce(_ rows: StoredRows, batchID: Int64) throws {
+        guard let (writer, first) = try begin(batchID) else { return }
+        if connector.guarantee == .atLeastOnce { return try writeInParts(rows, to: writer) }
         try writer.write(
             SinkBatch(partition: partition, from: first, to: batchID + 1) { [format] body in
                 let encode = format.makeEncoder()

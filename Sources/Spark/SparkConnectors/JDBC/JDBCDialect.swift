@@ -33,6 +33,8 @@ protocol JDBCDialect: Sendable {
         _ fields: [SQLField], of query: JDBCQuery, _ context: ConnectorContext
     ) throws -> () throws -> [SQLValue]?
 
+    /// Whether a connection needs no local file.
+    var isReachableFromAnyHost: Bool { get }
     /// Nil unless the database is a local file.
     var file: FileAddress? { get }
     /// - Throws: if this process must not write to the database.
@@ -45,6 +47,7 @@ protocol JDBCDialect: Sendable {
 }
 
 extension JDBCDialect {
+    var isReachableFromAnyHost: Bool { false }
     var file: FileAddress? { nil }
 
     func checkWriter(_ cluster: SparkCluster) {}

@@ -8,7 +8,7 @@ struct JDBCQuery {
     /// What follows FROM.
     let source: String
     /// One WHERE clause of the program for each part of the result.
-    let parts: [String]
+    var parts: [String]
     /// Whether `source` is only a table's name.
     let isTable: Bool
     /// The columns that the option `customSchema` gives a type, in lower case.

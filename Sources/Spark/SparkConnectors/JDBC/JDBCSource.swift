@@ -127,14 +127,41 @@ extension JDBCSource: FilteringSource {
         }
     }
 
-    /// Fetches only the columns that the scan needs.
-    package func reader(columns paths: [[Int]]) throws -> any SparkRuntime.RowReader {
-        let fields = paths.map { table.columns[$0[0]] }
-        let next = try dialect.reporting(action) {
-            try dialect.rows(fields, of: query, context)
+    package var isShared: Bool { dialect.isReachableFromAnyHost && parts.count > 1 }
+
+    /// One process ignores the ranges, because one statement sees one snapshot.
+    private var parts: [String] {
+        guard query.parts == [""], given["query"] == nil else { return query.parts }
+        let plain = table.columns.filter { !query.hasCustomType($0) }
+        return given.jdbcRanges(of: plain) ?? query.parts
+    }
+
+    /// Equal in two processes whose statements have the same filters.
+    private var pushed: [UInt8] { Array(query.filters.map(\.summary).joined().utf8) }
+
+    package func reader(columns paths: [[Int]]) -> any SparkRuntime.RowReader {
+        scan(columns: paths)
+    }
+
+    /// The scan of an executor. The plan lacks the filters that the database has decided.
+    func scan(columns: [[Int]], request: StoreRequest?, shared: [UInt8]) throws -> any Scan {
+        if let request { _ = try push(request, isRead: true) }
+        guard pushed == shared else {
+            throw SparkError(.runtime, "\(action): its columns have changed; call load() again")
         }
-        return ValueRowReader(columns: fields.indices.map { [$0] }) { [dialect, action] in
-            try dialect.reporting(action, next)
+        return scan(columns: columns)
+    }
+
+    /// Fetches only the columns that the scan needs.
+    private func scan(columns paths: [[Int]]) -> JDBCScan {
+        let fields = paths.map { table.columns[$0[0]] }
+        return JDBCScan(columnCount: fields.count) { [self] in
+            query.limit == nil ? (pushed, parts) : nil
+        } start: { [dialect, action, query, context] parts in
+            var own = query
+            own.parts = parts ?? query.parts
+            let next = try dialect.reporting(action) { try dialect.rows(fields, of: own, context) }
+            return { try dialect.reporting(action, next) }
         }
     }
 }

@@ -98,6 +98,11 @@ struct PostgresDialect: JDBCDialect {
 
     // MARK: Connecting
 
+    /// Certificates and Unix sockets have paths.
+    var isReachableFromAnyHost: Bool {
+        !url.contains(/(?i)\/\/(\/|%2F)|=(\/|%2F)|ssl(rootcert|cert|key)=/)
+    }
+
     private var server: String {
         redactor.redacted((try? PostgresAddress(url))?.description ?? "PostgreSQL")
     }

@@ -24,7 +24,7 @@ extension DataSourceCall {
         "spark.mongodb.", "spark.es.", "es.", "spark.opensearch.", "opensearch.",
         "spark.databricks.delta.", "spark.sql.", "spark.wap.", "spark.hadoop.fs.", "fs.",
         "spark.hadoop.dfs.", "dfs.", "spark.hadoop.hadoop.security.", "hadoop.security.",
-        "spark.millrace.mysql.", "spark.millrace.elasticsearch.",
+        "spark.millrace.mysql.", "spark.millrace.elasticsearch.", SharedPaths.key,
     ]
 
     /// The store of a format in lower case; nil for other formats.
@@ -46,6 +46,14 @@ extension DataSourceCall {
             self["SETTING \(key)"] = value
         }
         self["SETTING spark.sql.session.timeZone"] = timeZone
+    }
+
+    var sharedPaths: SharedPaths { SharedPaths(self["SETTING \(SharedPaths.key)"]) }
+
+    /// False if only the driver can use the table. Otherwise the store decides that in its plans.
+    var mayBeShared: Bool {
+        guard store == .delta else { return store == .iceberg || store == .mysql }
+        return (self["PATH 0"] ?? self["path"]).map(sharedPaths.contains(path:)) ?? true
     }
 
     /// The call with the pinned settings of a query, unless it has its own values.

@@ -5,6 +5,27 @@ internal import SQLValues
 internal import SparkRuntime
 internal import SparkWire
 
+/// The tasks of a read, as _millrace/stores/worker.py describes them.
+struct TaskPlan {
+    /// The start of the plan, with what all tasks share.
+    let head: ArraySlice<UInt8>
+    let common: ArraySlice<UInt8>
+    /// The local files and directories that the tasks need; nil if they must run in the driver.
+    private(set) var localPaths: [String]?
+    var tasks: [ArraySlice<UInt8>]
+
+    init(_ encoded: ArraySlice<UInt8>) {
+        var rest = encoded
+        common = rest.takeFramed() ?? []
+        head = encoded.dropLast(rest.count)
+        tasks = Array(AnyIterator { rest.takeFramed() })
+        guard tasks.first?.first == UInt8(ascii: "L") else { return }
+        localPaths = tasks.removeFirst().dropFirst().split(separator: 0).map {
+            String(decoding: $0, as: UTF8.self)
+        }
+    }
+}
+
 /// Reads the partitions of a data source in several processes, ahead of the query.
 final class PartitionTasks: Sendable {
     private struct Partition {
@@ -40,14 +61,12 @@ final class PartitionTasks: Sendable {
     private let state = Monitor(State())
     private let waited = Monitor(Duration.zero)
 
-    /// - Parameter plan: As _millrace/stores/worker.py describes it.
     init(
-        plan: ArraySlice<UInt8>, of call: DataSourceCall, types: [SQLType], pool: DataSourcePool,
+        _ plan: TaskPlan, of call: DataSourceCall, types: [SQLType], pool: DataSourcePool,
         threads: Int, isCancelled: @escaping @Sendable () -> Bool
     ) {
-        var rest = plan
-        common = rest.takeFramed() ?? []
-        tasks = Array(AnyIterator { rest.takeFramed() })
+        common = plan.common
+        tasks = plan.tasks
         self.call = call
         self.types = types
         self.pool = pool

@@ -2,6 +2,7 @@ internal import MillraceConnectors
 internal import MillraceStreams
 package import SQLPython
 package import SQLValues
+internal import SparkPlans
 package import SparkRuntime
 internal import SparkWire
 
@@ -13,13 +14,17 @@ package struct PythonFormat: SinkFormat {
     let holdsConnection: Bool
     let interval: Duration?
     let appendedTable: FileAddress?
+    let isShared: Bool
     private var target: DataSourceSink
+    private let schema: [SparkField]
 
     package init(
         _ call: DataSourceCall, schema: [SparkField], isStream: Bool,
         in environment: QueryEnvironment
     ) {
         target = DataSourceSink(call, schema: schema, pool: environment.dataSources)
+        self.schema = schema
+        isShared = call.mayBeShared && call.store != .mysql
         target.isStream = isStream
         target.present = { SparkError($0) }
         description = "PythonSink[\(call.summary)]"
@@ -57,6 +62,23 @@ package struct PythonFormat: SinkFormat {
         ConnectorContext(
             spark: "python", isCancelled: run.isCancelled,
             secrets: { try SparkSecrets.resolve("${secret:\($0.name)}") })
+    }
+
+    func plan(
+        with writer: any SinkWriter, _ partition: OutboxPartition, from: Int64, to: Int64
+    ) throws -> StoreWrite? {
+        guard let writer = writer as? DataSourceSink.Writer,
+            let (location, part) = try writer.plan(partition, from: from, to: to),
+            target.call.sharedPaths.contains(path: location)
+        else { return nil }
+
+        let description = StoreWrite.Description(
+            call: target.call.entries, schema: SparkField(struct: schema).dataType, part: part)
+        return StoreWrite(given: description, writer: writer)
+    }
+
+    func openForParts(isCancelled: @escaping @Sendable () -> Bool) throws -> DataSourceSink.Writer {
+        try target.openForParts(context(for: .batch(isCancelled: isCancelled)))
     }
 
     func makeEncoder() -> RecordOfRow { { (nil, $0.row) } }

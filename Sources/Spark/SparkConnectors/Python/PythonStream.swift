@@ -7,6 +7,7 @@ final class PythonStream: StreamSource {
     var name: String { table.call.summary }
     /// The log of a table can be on S3, where each request has a price.
     var pollInterval: Double { table.call.store == nil ? 0.1 : 0.5 }
+    var isShared: Bool { table.isShared }
     private(set) var hasBacklog = false
     private let table: PythonTable
     private var process: DataSourceProcess?

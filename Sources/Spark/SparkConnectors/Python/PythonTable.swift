@@ -45,6 +45,7 @@ final class PythonTable: FilteringSource, KeyedSource {
         return response
     }
 
+    var isShared: Bool { call.mayBeShared }
     var takesJoinKeys: Bool { call.store == .delta || call.store == .iceberg }
 
     func reader(columns: [[Int]]) throws -> any RowReader {
@@ -64,17 +65,20 @@ final class PythonTable: FilteringSource, KeyedSource {
     /// - Parameter plan: Gets the positions of the columns to read, and returns the tasks.
     func reader(
         columns paths: [[Int]], plan: ([String]) throws -> ArraySlice<UInt8>
-    ) throws -> any RowReader {
+    ) rethrows -> any Scan {
         // A batch without columns would not have a number of rows.
         let needed = paths.isEmpty ? [0] : Set(paths.map { $0[0] }).sorted()
         // The column after the table's is `FileColumn.name`.
         let types = self.types + [.string]
-        let tasks = PartitionTasks(
-            plan: try plan(needed.map { "\($0)" }), of: call, types: needed.map { types[$0] },
-            pool: context.environment.dataSources, threads: context.settings.resources.threadCount,
-            isCancelled: context.isCancelled)
         return PartitionReader(
-            tasks, paths: paths.map { [needed.firstIndex(of: $0[0]) ?? 0] + $0.dropFirst() })
+            TaskPlan(try plan(needed.map { "\($0)" })), sharedPaths: call.sharedPaths,
+            paths: paths.map { [needed.firstIndex(of: $0[0]) ?? 0] + $0.dropFirst() }
+        ) { [call, context] in
+            PartitionTasks(
+                $0, of: call, types: needed.map { types[$0] },
+                pool: context.environment.dataSources,
+                threads: context.settings.resources.threadCount, isCancelled: context.isCancelled)
+        }
     }
 }
 
@@ -93,18 +97,43 @@ extension DataSourceCall {
 }
 
 /// Reads the partitions in order.
-private final class PartitionReader: RowReader {
+private final class PartitionReader: Scan {
+    private let taskPlan: TaskPlan
+    private let sharedPaths: SharedPaths
+    private let makeTasks: (TaskPlan) -> PartitionTasks
     private let tasks: PartitionTasks
     private let paths: [[Int]]
     private var current: StoredRowReader?
     private var isExhausted = true
 
-    init(_ tasks: PartitionTasks, paths: [[Int]]) {
-        self.tasks = tasks
+    init(
+        _ plan: TaskPlan, sharedPaths: SharedPaths, paths: [[Int]],
+        makeTasks: @escaping (TaskPlan) -> PartitionTasks
+    ) {
+        taskPlan = plan
+        self.sharedPaths = sharedPaths
+        self.makeTasks = makeTasks
+        tasks = makeTasks(plan)
         self.paths = paths
     }
 
     deinit { tasks.close() }
+
+    /// A store has made its tasks large enough to be worth a lane.
+    func plan(_ sizes: SplitSizes) -> ScanPlan? {
+        guard taskPlan.localPaths?.allSatisfy(sharedPaths.contains(path:)) == true else {
+            return nil
+        }
+        return ScanPlan(
+            shared: Array(taskPlan.head),
+            splits: taskPlan.tasks.map { ScanPlan.Split(Array($0), byteCount: sizes.most) })
+    }
+
+    func reader(of split: [UInt8]) -> any RowReader {
+        var own = taskPlan
+        own.tasks = [split[...]]
+        return PartitionReader(own, sharedPaths: sharedPaths, paths: paths, makeTasks: makeTasks)
+    }
 
     private func next() throws -> StoredRowReader? {
         try tasks.next().map { StoredRowReader($0, paths: paths) }

@@ -98,7 +98,7 @@ struct ModelFiles {
         let limits = session.trainingLimits
         try writer(isText(part) ? .text : .parquet, path: location(part), fields).run(
             mode: .append, isCancelled: { (try? limits.checkCancellation()) == nil },
-            rows: { rows })
+            compute: { _ in .rows(rows) })
     }
 
     private func writer(_ format: FileFormat, path: String, _ fields: [SparkField]) throws

@@ -18,6 +18,8 @@ package struct PartitionedFrame {
     package var key = Key.absent
     /// Whether the program has chosen `count`.
     package var isChosen = false
+    /// Whether the program has asked for nothing, so that any rows can form a partition.
+    package var isOpen = true
 
     package init(rows: DataFrame) { self.rows = rows }
 }
@@ -92,6 +94,7 @@ extension Analysis {
         let found = try consumedPartitions(of: frame.relation)
         let partitioning = found.partitioning
         let count = min(partitioning.count ?? parallelism, partitioning.limit)
+        result.isOpen = partitioning == Partitioning(.even)
         guard count > 1, partitioning.rule != .whole,
             !partitioning.columns.contains(where: { found.rows.fields[$0].type.containsMap })
         else { return result }

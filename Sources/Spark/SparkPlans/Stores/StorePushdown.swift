@@ -24,6 +24,8 @@ package final class StorePushdown {
     }
 
     package private(set) var outcome: Outcome
+    /// What each table was offered.
+    package private(set) var requests: [TableDefinition: StoreRequest] = [:]
     private let offer: Offer
     private var graph = PlanGraph([])
     private var results: [Relation: Relation] = [:]
@@ -64,13 +66,15 @@ package final class StorePushdown {
     }
 
     /// Offers each file table of a plan, or of a part of it, what its scans can skip. The plan
-    /// stays as it is, so executors need not repeat this.
+    /// stays as it is.
     package func offerToFiles(of planned: Relation, settings: QuerySettings) throws(SparkError) {
         guard planned.scannedTables.contains(where: \.isFiles) else { return }
 
         let folding = ConditionFolding(settings: settings, time: outcome.time)
-        let requests = PlanGraph([planned]).skippingRequests(folding, where: \.isFiles)
-        try reportingErrors { for (table, request) in requests { _ = try offer(table, request) } }
+        for (table, request) in PlanGraph([planned]).skippingRequests(folding, where: \.isFiles) {
+            requests[table] = request
+            try reportingErrors { _ = try offer(table, request) }
+        }
     }
 
     /// Folds conditions, and gives each reader of a store its own scan, because a filter stays
@@ -165,6 +169,7 @@ package final class StorePushdown {
         table.name.position = SourcePosition(line: number + 1, column: 1)
 
         if numbers.updateValue(number, forKey: scan) == nil {
+            requests[table] = scan.request
             outcome.decided.append(try offer(table, scan.request))
         }
         return (table, Set(outcome.decided[number]))

@@ -14,8 +14,6 @@ package enum BatchQuery {
 
     /// What a Kafka record is assumed to take, to choose the number of lanes.
     private static let recordBytes = 200
-    /// Without Python functions, the driver runs a query with fewer pieces of input alone.
-    private static let spreadSplits = 16
     /// The size of a join's right side that a LIMIT waits for.
     private static let smallSideBytes = 4 << 20
 
@@ -35,22 +33,50 @@ package enum BatchQuery {
         return try run(relation, order: order, context)
     }
 
+    /// Like `run`, but lets each process of a large query store its own rows.
+    /// - Parameter plan: Nil if the destination needs all rows in the driver.
+    package static func write(
+        _ relation: Relation, origin: PlanOrigin?, settings: QuerySettings,
+        in environment: QueryEnvironment, isCancelled: @escaping @Sendable () -> Bool,
+        plan: QueryResult.Planner?
+    ) throws(SparkError) -> QueryResult {
+        let context = ScanContext(
+            settings: settings, environment: environment,
+            provenance: origin.map { QueryProvenance(origin: $0, relation: relation) },
+            isCancelled: isCancelled)
+        return try run(relation, isPlanned: false, order: .rows, isWriting: plan != nil, context) {
+            own, lanes in
+            guard let plan, let group = lanes.group else { return .rows(own) }
+            return try group.store(own, in: lanes, plan: plan).map(QueryResult.stored)
+                ?? .rows(try group.gathered(after: own))
+        }
+    }
+
     static func run(
         _ relation: Relation, isPlanned: Bool = false, order: RowOrder.Need, _ context: ScanContext
     ) throws(SparkError) -> StoredRows {
-        let spread = context.provenance.flatMap { _ in
-            QuerySpread(in: context.environment, isCancelled: context.isCancelled)
+        try run(relation, isPlanned: isPlanned, order: order, isWriting: false, context) {
+            rows, _ in rows
         }
+    }
+
+    /// - Parameter finish: Gets the driver's rows. If it loses an executor, the query runs again.
+    private static func run<Value>(
+        _ relation: Relation, isPlanned: Bool, order: RowOrder.Need, isWriting: Bool,
+        _ context: ScanContext, finish: (StoredRows, QueryLanes) throws -> Value
+    ) throws(SparkError) -> Value {
+        let spread = context.provenance
+            .flatMap { _ in QuerySpread(in: context.environment, isCancelled: context.isCancelled) }
+            .map { BatchSpread(query: $0, order: order, isWriting: isWriting) }
         while true {
             let result = FinalRows(types: relation.types, pool: context.environment.resources.pool)
             do {
                 let compiled = try compile(
                     relation, isPlanned: isPlanned, order: order, columns: nil, context)
-                try execute(
-                    compiled, context, spread: spread.map { ($0, order) }, receive: result.append)
-                return try result.finish()
+                let lanes = try execute(compiled, context, spread: spread, receive: result.append)
+                return try finish(try result.finish(), lanes)
             } catch let loss as AttemptLost {
-                try spread?.note(loss)
+                try spread?.query.note(loss)
             } catch { throw SparkError(running: error) }
         }
     }
@@ -143,11 +169,10 @@ package enum BatchQuery {
         relation.kind == .union || relation.inputs.contains(where: hasUnion)
     }
 
-    private static func execute(
-        _ compiled: CompiledQuery, _ context: ScanContext,
-        spread: (query: QuerySpread, order: RowOrder.Need)? = nil,
+    @discardableResult private static func execute(
+        _ compiled: CompiledQuery, _ context: ScanContext, spread: BatchSpread? = nil,
         receive: (_ added: StoredRows, _ retracted: StoredRows) throws -> Void
-    ) throws {
+    ) throws -> QueryLanes {
         let environment = context.environment
         try environment.clusters.route(
             compiled.sources, settings: context.settings, within: context.trigger?.route)
@@ -160,11 +185,9 @@ package enum BatchQuery {
             try .empty(
                 compiled, lanes: count, own: own, in: environment, isCancelled: context.isCancelled)
         }
-        let ordered = try scans(of: compiled, stopsEarly: stopsEarly, context)
+        var ordered = try scans(of: compiled, stopsEarly: stopsEarly, context)
         let lanes: QueryLanes
-        if let spread, !stopsEarly, bytes > resources.splitBytes / 2,
-            isWorthSpreading(compiled, bytes: bytes)
-        {
+        if let spread, !stopsEarly, try spread.isWorthwhile(for: compiled, &ordered, bytes: bytes) {
             var task = QueryTask(order: QueryTask.orders.firstIndex(of: spread.order))
             task.lanes = spread.query.laneCount(resources)
             lanes = try spread.query.load(compiled, task, states: nil) {
@@ -173,11 +196,13 @@ package enum BatchQuery {
         } else {
             // One lane is faster for small input.
             let isLarge =
-                resources.lanes ?? resources.threadCount > 1 && bytes > resources.splitBytes / 2
+                resources.lanes ?? resources.threadCount > 1 && bytes > compiled.smallBytes
             lanes = try load(isLarge ? resources.laneCount : 1, own: nil)
         }
-        try lanes.begin(BeginCommand(wallTime: context.time))
-        let rows = RowFeed(ordered, stopsEarly: stopsEarly)
+        try lanes.begin(
+            BeginCommand(wallTime: context.time, holdsFrom: spread?.holdsFrom(compiled, ordered)))
+        let readsInRuns = spread?.readsInRuns(compiled, ordered) == true
+        let rows = RowFeed(ordered, stopsEarly: stopsEarly, readsInRuns: readsInRuns)
         let topics = zip(ranges, compiled.sources).map { KafkaFeed($0, of: $1) }
         try lanes.run(.bounded, feeds: [rows] + topics, receive: receive, perform: { _ in })
         lanes.warnings.forEach(environment.cluster.warn)
@@ -185,6 +210,7 @@ package enum BatchQuery {
             let text = SparkText(timeZone: compiled.query.settings.timeZone)
             try ObservedMetrics.receive?(metrics.message(text))
         }
+        return lanes
     }
 
     /// The scans in the order in which they are read. A join's right side comes first, so that the
@@ -192,14 +218,14 @@ package enum BatchQuery {
     /// not wait for a large right side.
     private static func scans(
         of compiled: CompiledQuery, stopsEarly: Bool, _ context: ScanContext
-    ) throws -> [RowFeed.Scan] {
+    ) throws -> [RowFeed.Source] {
         let all = compiled.scansWithJoinKeys(context)
         func isSmall(_ side: Relation) throws -> Bool {
             let scans = PlanGraph([side]).relations.compactMap { compiled.batchScans[$0] }
             let sizes = try scans.map { try $0.byteCount() ?? 0 }
             return sizes.reduce(0, +) <= smallSideBytes
         }
-        var scans = [RowFeed.Scan]()
+        var scans = [RowFeed.Source]()
         var seen = Set<Relation>()
         var open = compiled.query.outputs.map(\.relation)
         while let next = open.popLast() {
@@ -226,12 +252,6 @@ package enum BatchQuery {
             bytes += try scan.byteCount() ?? compiled.query.settings.resources.splitBytes
         }
         return bytes
-    }
-
-    /// Rows that the driver reads and only filters gain nothing from an executor.
-    private static func isWorthSpreading(_ compiled: CompiledQuery, bytes: Int) -> Bool {
-        let isLarge = bytes > spreadSplits * compiled.query.settings.resources.splitBytes
-        return compiled.callsPython || isLarge && (compiled.hasShuffle || !compiled.sources.isEmpty)
     }
 
     private static func ranges(

@@ -18,7 +18,9 @@ struct CompiledQuery {
     /// The stream sources other than Kafka, in the same order.
     let streams: [StreamTable]
     /// The scans of a batch query other than Kafka.
-    let batchScans: [Relation: RowFeed.Scan]
+    let batchScans: [Relation: RowFeed.Source]
+    /// As in `SparkScans`.
+    let tables: [String: ScannedTable]
     /// As in `QueryBuilder.stateLayouts`.
     let layouts: [String: String]
     /// As in `QueryBuilder.sparkStates`.
@@ -91,6 +93,7 @@ struct CompiledQuery {
         } catch { throw SparkError(.analysis, error.message) }
         self.layouts = layouts
         batchScans = scans.batchScans
+        tables = scans.tables
         self.states = states
         written = relation
     }

@@ -24,9 +24,9 @@ package protocol KeyedSource: BatchSource {
 
 /// The rows of a compiled scan. Looking them up again could give newer ones.
 private final class RepeatedScan: BatchSource {
-    private let scan: RowFeed.Scan
+    private let scan: RowFeed.Source
 
-    init(_ scan: RowFeed.Scan) { self.scan = scan }
+    init(_ scan: RowFeed.Source) { self.scan = scan }
 
     func reader(columns: [[Int]]) throws -> any RowReader { try scan.makeReader() }
 
@@ -36,7 +36,7 @@ private final class RepeatedScan: BatchSource {
 extension CompiledQuery {
     /// The batch scans, with keys for the tables that are joined with rows of the session. Those
     /// rows, such as the source of a merge, are cheap to read twice.
-    func scansWithJoinKeys(_ context: ScanContext) -> [Relation: RowFeed.Scan] {
+    func scansWithJoinKeys(_ context: ScanContext) -> [Relation: RowFeed.Source] {
         var scans = batchScans
         guard scans.values.contains(where: { $0.makeKeyedReader != nil }) else { return scans }
 

@@ -124,9 +124,13 @@ final class QueryLanes {
 
     /// Passes rows to such a scan.
     func input(_ rows: StoredRows, of topic: String) -> DrivenLanes.Input {
+        input(StoredRowReader(rows), of: topic)
+    }
+
+    func input(_ reader: any RowReader, of topic: String) -> DrivenLanes.Input {
         { [isCancelled] lane in
             _ = try lane.scan(of: topic, as: ScanOutput.self)?
-                .read(StoredRowReader(rows), count: .max, in: lane, isCancelled: isCancelled)
+                .read(reader, count: .max, in: lane, isCancelled: isCancelled)
         }
     }
 

@@ -62,20 +62,35 @@ package struct RowCollector {
 }
 
 /// Feeds the scans that do not read Kafka, one after the other. The lanes read consecutive pieces
-/// of a scan; lane 0 reads what cannot be split.
+/// of a scan; lane 0 reads what cannot be split. The lanes of executors get the splits of a `Scan`,
+/// and other rows only for Python functions.
 final class RowFeed: LaneFeed {
     /// The rows of one scan.
-    struct Scan {
+    struct Source {
         /// The virtual topic.
         let topic: String
         /// Whether lane 0 must get all rows.
         var isSerial = false
+        /// As in `BatchSource`, until `divide` has decided it.
+        var isShared = false
         /// An estimate of the size; nil if it is unknown.
         var byteCount: () throws -> Int? = { nil }
         /// Is called when the scan's turn comes.
         var makeReader: () throws -> any RowReader
         /// Nil unless the table takes the keys of a join.
         var makeKeyedReader: ((JoinKeys) throws -> any RowReader)?
+        /// Set if all processes read the rows.
+        var division: (scan: any Scan, plan: ScanPlan)?
+
+        mutating func divide(_ sizes: SplitSizes) throws {
+            guard isShared, !isSerial else { return }
+            isShared = false
+
+            let reader = try makeReader()
+            makeReader = { reader }
+            guard let scan = reader as? any Scan, let plan = try scan.plan(sizes) else { return }
+            if sizes.accepts(plan) { division = (scan, plan) }
+        }
     }
 
     /// The pieces of one round, and the result of the last `split`.
@@ -84,8 +99,11 @@ final class RowFeed: LaneFeed {
     private static let readsPerRoundMax = 64
 
     /// The scans that have rows left, in order.
-    private var open: ArraySlice<Scan>
+    private var open: ArraySlice<Source>
     private var reader: (any RowReader)?
+    private var splits: SplitFeed?
+    /// As in `BatchSpread`.
+    private let readsInRuns: Bool
     /// Takes what `reader` cannot split, if the query has several processes.
     private var collector: RowCollector?
     /// Cuts the next round while the lanes read the current one.
@@ -95,48 +113,68 @@ final class RowFeed: LaneFeed {
     /// Starts low if a LIMIT may need only the first rows.
     private var readsPerRound: Int
 
-    init(_ scans: [Scan], stopsEarly: Bool) {
+    init(_ scans: [Source], stopsEarly: Bool, readsInRuns: Bool = false) {
+        self.readsInRuns = readsInRuns
         self.stopsEarly = stopsEarly
         open = scans[...]
         readsPerRound = stopsEarly ? 1 : Self.readsPerRoundMax
     }
 
     func next(for query: QueryLanes) throws -> [DrivenLanes.Input?]? {
-        while let scan = open.first {
+        while var scan = open.first {
+            if scan.isShared, let group = query.group {
+                let resources = query.compiled.query.settings.resources
+                try scan.divide(
+                    SplitSizes(resources, lanes: query.count, callsPython: group.callsPython))
+                open[open.startIndex] = scan
+            }
             let isNeeded = !hasEnded && !(stopsEarly && query.unneededTopics.contains(scan.topic))
             if isNeeded, let inputs = try next(of: scan, for: query) { return inputs }
             open = open.dropFirst()
             reader = nil
+            splits = nil
             hasEnded = false
             collector = nil
         }
         return nil
     }
 
-    private func next(of scan: Scan, for query: QueryLanes) throws -> [DrivenLanes.Input?]? {
+    private func next(of scan: Source, for query: QueryLanes) throws -> [DrivenLanes.Input?]? {
+        if let (divided, plan) = scan.division, let group = query.group {
+            let shares = readsInRuns ? group.layout : nil
+            splits = splits ?? SplitFeed(divided, plan, topic: scan.topic, shares: shares)
+            return try splits?.next(for: query)
+        }
+
         let reader = try reader ?? scan.makeReader()
         self.reader = reader
         let topic = scan.topic
         let isCancelled = query.isCancelled
-        func read(_ reader: any RowReader, count: Int, in lane: DrivenLane) throws -> Bool {
-            try lane.scan(of: topic, as: ScanOutput.self)?
-                .read(reader, count: count, in: lane, isCancelled: isCancelled) ?? false
-        }
-        if let group = query.group, !scan.isSerial {
+        if let group = query.group, group.callsPython, !scan.isSerial {
             return try storedPieces(of: reader, topic: topic, for: query).map {
                 try group.assign($0, of: topic, in: query)
             }
         }
         if readsPerRound == Self.readsPerRoundMax {
-            let pieces = try nextPieces(of: reader, isSerial: scan.isSerial, for: query)
+            let own = query.driven.all.prefix(scan.isSerial ? 1 : .max)
+            let pieces = try nextPieces(of: reader, lanes: own.count, for: query)
             guard pieces.isEmpty else {
-                return pieces.map { piece in { _ = try read(piece, count: .max, in: $0) } }
+                var inputs = [DrivenLanes.Input?](repeating: nil, count: query.count)
+                for (lane, piece) in zip(own, pieces) {
+                    inputs[lane.number] = query.input(piece, of: topic)
+                }
+                return inputs
             }
             if hasEnded { return nil }
         }
         let count = readsPerRound
         readsPerRound = min(2 * count, Self.readsPerRoundMax)
-        return [{ [self] in hasEnded = try !read(reader, count: count, in: $0) }]
+        let read: DrivenLanes.Input = { [self] lane in
+            let hasMore = try lane.scan(of: topic, as: ScanOutput.self)?
+                .read(reader, count: count, in: lane, isCancelled: isCancelled)
+            hasEnded = hasMore != true
+        }
+        return [read]
     }
 
     /// Reads the rows of one round on the driver's threads, for the lanes of all processes.
@@ -146,7 +184,7 @@ final class RowFeed: LaneFeed {
         let types = query.types(of: topic)
         let resources = query.compiled.query.settings.resources
         let isCancelled = query.isCancelled
-        let pieces = try nextPieces(of: reader, isSerial: false, for: query)
+        let pieces = try nextPieces(of: reader, lanes: query.count, for: query)
         guard pieces.isEmpty else {
             var results = [Result<StoredRows, any Error>?](repeating: nil, count: pieces.count)
             results.withUnsafeMutableBufferPointer { [pieces] buffer in
@@ -172,11 +210,11 @@ final class RowFeed: LaneFeed {
     }
 
     private func nextPieces(
-        of reader: any RowReader, isSerial: Bool, for query: QueryLanes
+        of reader: any RowReader, lanes: Int, for query: QueryLanes
     ) throws -> [any RowReader] {
         let resources = query.compiled.query.settings.resources
         let bytes = resources.splitBytes
-        let width = isSerial ? 1 : min(query.count, max(query.memoryBytes / (8 * bytes), 2))
+        let width = min(lanes, max(query.memoryBytes / (8 * bytes), 2))
         func cut() throws -> Cut {
             var pieces: [any RowReader] = []
             while true {

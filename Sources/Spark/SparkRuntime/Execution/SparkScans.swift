@@ -7,10 +7,11 @@ internal import SparkWire
 /// Adds the scans of `SparkConnector` tables to a job.
 final class SparkScans: TableConnectors {
     /// The scans of a batch query that do not read Kafka.
-    private(set) var batchScans: [Relation: RowFeed.Scan] = [:]
-    private var rowScanCount = 0
+    private(set) var batchScans: [Relation: RowFeed.Source] = [:]
+    /// By virtual topic, for the scans that do not read Kafka.
+    private(set) var tables: [String: ScannedTable] = [:]
     private let sources: [TableDefinition: KafkaSource]
-    /// Nil in an executor, which reads only topics itself.
+    /// Nil in an executor, which gets its input from the driver.
     private let rows: RowRegistry?
     var batchTables: [TableDefinition: any BatchSource] = [:]
     var streamTables: [TableDefinition: StreamTable] = [:]
@@ -50,8 +51,8 @@ final class SparkScans: TableConnectors {
             let topic = source.virtualTopic
             add(topic: topic) { _ = KafkaScan($0, topic: topic, fields: fields, types: types) }
         } else {
-            rowScanCount += 1
-            let topic = "rows-\(rowScanCount)"
+            let topic = "rows-\(tables.count + 1)"
+            tables[topic] = ScannedTable(definition: table, columns: paths)
             if let stream = streamTables[table] {
                 stream.scans.append((topic, paths))
             } else if rows != nil {
@@ -66,10 +67,10 @@ final class SparkScans: TableConnectors {
 
     private func batchScan(
         of table: TableDefinition, _ paths: [[Int]], topic: String
-    ) throws(ScriptError) -> RowFeed.Scan {
+    ) throws(ScriptError) -> RowFeed.Source {
         if let source = batchTables[table] {
-            var scan = RowFeed.Scan(
-                topic: topic, byteCount: source.byteCount,
+            var scan = RowFeed.Source(
+                topic: topic, isShared: source.isShared, byteCount: source.byteCount,
                 makeReader: { try source.reader(columns: paths) })
             if let keyed = source as? any KeyedSource, keyed.takesJoinKeys {
                 scan.makeKeyedReader = { try keyed.reader(columns: paths, keys: $0) }
@@ -78,11 +79,12 @@ final class SparkScans: TableConnectors {
         }
         guard SparkConnector(table) == .rows else {
             let numbers = try Self.range(of: table)
-            return RowFeed.Scan(
-                topic: topic, byteCount: { numbers.byteCount }, makeReader: { numbers })
+            return RowFeed.Source(
+                topic: topic, isShared: true, byteCount: { numbers.byteCount },
+                makeReader: { numbers })
         }
         let stored = try storedRows(of: table)
-        return RowFeed.Scan(
+        return RowFeed.Source(
             topic: topic, byteCount: { stored.byteCount },
             makeReader: { StoredRowReader(stored, paths: paths) })
     }

@@ -14,6 +14,8 @@ package final class QueryEnvironment: Sendable {
     package let rows: RowRegistry
     /// The processes of Python data sources and stores.
     package let dataSources: DataSourcePool
+    /// The program's interpreter on this host.
+    package let python: String
     let sources: any TableSources
     let clusters: ClusterChoice
     package let resources = LaneResources()
@@ -24,6 +26,7 @@ package final class QueryEnvironment: Sendable {
         programSettings: ProgramSettings? = nil, python: String = "python3"
     ) {
         dataSources = DataSourcePool(spark: python)
+        self.python = python
         self.cluster = cluster
         self.rows = rows
         self.sources = sources

@@ -85,9 +85,7 @@ package final class ExecutorService: Sendable {
             throw AttemptLost("the driver's heartbeats have not arrived")
         }
         let message = try channel.wait { try channel.take(from: 0) }.expect(.prepare)
-        let definition = try withExtendedLifetime(message) {
-            try ProtoMessage<DefinitionField>(Array(message.body.bytes)[...])
-        }
+        let definition = try ProtoMessage<DefinitionField>(message.content[...])
         let executor: QueryExecutor
         do {
             let modules = try definition.messages(.module, as: ProtoMapEntry.self).map {

@@ -12,7 +12,7 @@ final class LaneGroup {
     private(set) var reports: [ExecutorReport]
     let inputs = RangeInputs()
     /// Whether a row costs so much that even a few are worth dividing.
-    private let callsPython: Bool
+    let callsPython: Bool
     /// The rows that the executors have of each static side.
     private var sentSides: [Int: StoredRows] = [:]
     /// Makes the lanes take turns at small inputs.
@@ -137,7 +137,7 @@ final class LaneGroup {
     /// The executors that have records to write.
     var writers: [Int] { executors.filter { reports[$0 - 1].writtenBytes != nil } }
     var writtenBytes: Int { reports.sum { $0.writtenBytes ?? 0 } }
-    var outputRows: Int { reports.sum(of: \.outputRows) }
+    var outputRows: Int { reports.sum { $0.outputRows + $0.heldRows } }
 
     /// Lets the `writers` write their part of the trigger.
     /// - Parameter loan: Nil without a checkpoint.

@@ -106,6 +106,8 @@ struct BeginCommand: Codable {
     var wallTime: Int64
     /// Nil for a batch query.
     var times: TriggerTimes?
+    /// An executor keeps its results once they have this size, to write them itself.
+    var holdsFrom: Int?
 }
 
 /// The body of `.ranges`.
@@ -134,6 +136,9 @@ struct ExecutorReport: Codable {
     var warnings: [String] = []
     /// The rows of this trigger that it writes to Kafka itself.
     var outputRows = 0
+    /// The results that it has kept.
+    var heldRows = 0
+    var heldBytes = 0
     /// The size of what it will write; nil if it needs no part in the commit.
     var writtenBytes: Int?
     /// The broadcasts of a stage that it must be sent.

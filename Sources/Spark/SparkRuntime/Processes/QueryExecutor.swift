@@ -1,6 +1,7 @@
 internal import MillraceClientCore
 internal import MillraceStreamCore
 internal import MillraceStreams
+internal import QueryHost
 internal import SQLConnectors
 internal import SQLEngine
 internal import SQLLanguage
@@ -19,6 +20,8 @@ final class QueryExecutor {
     private let states: LaneStates?
     private let writer: ExecutorWriter
     private let ranges = RangeInputs()
+    private let splits: SplitInputs
+    private let context: ScanContext
     /// Set for a stage of an RDD.
     private let stage: StageTasks?
     private var loaded: (query: QueryLanes, rounds: SharedRounds)?
@@ -45,9 +48,11 @@ final class QueryExecutor {
         context.opensTables = false
         var relation = try RelationSketch(over: replay.roots).decode(
             definition.bytes(.relation) ?? [])
-        if let part = definition.bytes(.part), let outcome = task.pushdown {
-            let root = try BatchQuery.plan(relation, settings, StorePushdown(repeating: outcome))
+        let pushdown = task.pushdown.map(StorePushdown.init(repeating:))
+        if let part = definition.bytes(.part), let pushdown {
+            let root = try BatchQuery.plan(relation, settings, pushdown)
             relation = try RelationSketch(over: [root]).decode(part)
+            try pushdown.offerToFiles(of: relation, settings: settings)
         }
         var panel: TriggerPanel?
         if case .dashboard(let name, let options) = task.sink {
@@ -65,6 +70,8 @@ final class QueryExecutor {
         states = task.state.map { LaneStates($0, of: compiled, client: client, in: environment) }
         writer = try ExecutorWriter(task, fields: relation.fields, states: states, context)
         stage = task.stage.map { StageTasks($0, python, resources: settings.resources) }
+        splits = SplitInputs(of: compiled, requests: pushdown?.requests ?? [:], context)
+        self.context = context
         self.task = task
         self.compiled = compiled
     }
@@ -141,7 +148,16 @@ final class QueryExecutor {
             let part = AttemptChannel.Rows(message)
             let side = compiled.query.staticInputs[part.labels.0]
             if let rows = try gather(part, types: side.relation.types) { side.rows = rows }
-        case .begin: try query.begin(try message.value())
+        case .begin:
+            let command: BeginCommand = try message.value()
+            rounds.held = command.holdsFrom.map {
+                HeldRows(types: rounds.resultTypes, after: $0, pool: environment.resources.pool)
+            }
+            try query.begin(command)
+        case .split:
+            let (lane, input) = try splits.input(message, in: query)
+            set(input, of: lane)
+        case .store, .gather: try deliverHeldRows(as: message, rounds)
         case .ranges:
             let command: RangesCommand = try message.value()
             let own = command.ranges.map {
@@ -163,8 +179,18 @@ final class QueryExecutor {
             try states?.changes.checkStorage()
         default:
             _ = try message.expect(.report)
-            try channel.send(.reported, value: try report(query), to: [0])
+            try channel.send(.reported, value: try report(query, held: rounds.held), to: [0])
         }
+    }
+
+    private func deliverHeldRows(as message: ExchangeMessage, _ rounds: SharedRounds) throws {
+        guard let rows = try rounds.held?.rows() else { throw AttemptLost("no rows were kept") }
+        guard message.kind == .store else {
+            return try channel.send(.results, rows, labels: (0, 0), to: 0)
+        }
+        let result = try environment.sources.write(message.content, context)
+            .store(rows, process: rounds.lanes.own, isCancelled: isCancelled)
+        try channel.send(.stored, bytes: result, to: 0)
     }
 
     private func set(_ input: @escaping DrivenLanes.Input, of lane: Int) {
@@ -180,12 +206,14 @@ final class QueryExecutor {
         return part.isLast ? try rows.take() : nil
     }
 
-    private func report(_ query: QueryLanes) throws -> ExecutorReport {
+    private func report(_ query: QueryLanes, held: HeldRows?) throws -> ExecutorReport {
         try query.endFunctionInput()
         var report = ExecutorReport(loads: query.loads, warnings: query.driven.warnings)
         for topic in compiled.plan.inputTopics {
             report.rowCounts[topic] = query.rowCount(of: topic)
         }
+        report.heldRows = try held?.rows().count ?? 0
+        report.heldBytes = try held?.rows().byteCount ?? 0
         report.tally = query.operators.takeTally()
         report.observations = query.operators.takePartialObservations()
         try query.driven.collectChanges()

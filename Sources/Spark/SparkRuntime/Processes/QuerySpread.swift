@@ -142,9 +142,7 @@ final class QuerySpread {
         let channel = AttemptChannel(
             id, members: [own] + chosen, of: processes, isCancelled: isCancelled)
         let executors = Array(1...chosen.count)
-        try definition.withUnsafeBufferPointer { bytes in
-            for executor in executors { try channel.send(.prepare, bytes, to: executor) }
-        }
+        for executor in executors { try channel.send(.prepare, bytes: definition, to: executor) }
         let responses: [PreparedResponse] = try channel.responses(.prepared, from: executors).map {
             try $0.value()
         }
@@ -171,5 +169,7 @@ final class QuerySpread {
 
 extension CompiledQuery {
     var callsPython: Bool { query.outputs.contains(where: \.relation.callsPython) }
+    /// Less input or output than this is not worth dividing.
+    var smallBytes: Int { query.settings.resources.splitBytes / 2 }
     var hasShuffle: Bool { plan.nodes.contains { !$0.exchange.isEmpty } }
 }

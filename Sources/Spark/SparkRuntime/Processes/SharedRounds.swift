@@ -6,13 +6,16 @@ internal import SQLValues
 internal import SparkWire
 
 /// Ends the rounds of one process of a query, and moves the results to the process that writes
-/// them: the driver or, for a Kafka sink, the only writer of each record's partition.
+/// them: the driver, the executor that has computed them or, for a Kafka sink, the only writer of
+/// each record's partition.
 final class SharedRounds {
     /// What the rows of a `.results` message are.
     private enum Content: Int { case added, retracted, panel }
 
     let lanes: SpreadLanes
     let channel: AttemptChannel
+    /// Set in an executor that may write its own results.
+    var held: HeldRows?
     private let results: [(lane: Int, rows: ResultRows)]
     private let sink: KafkaSink?
     /// The results of the current round that stay in this process.
@@ -34,6 +37,8 @@ final class SharedRounds {
         lanes.sendResults = { [unowned self] in try sendResults() }
     }
 
+    var resultTypes: [SQLType] { results.first?.rows.types ?? [] }
+
     /// - Returns: the processes that get some.
     private func sendResults() throws -> Set<Int> {
         var receivers: Set<Int> = []
@@ -45,11 +50,13 @@ final class SharedRounds {
         }
         for (lane, rows) in results where rows.added.count > 0 || rows.retracted.count > 0 {
             let added = try rows.added.take()
+            let retracted = try rows.retracted.take()
+            if try held?.keep(added, retracting: retracted) == true { continue }
             let parts = try sink?.route(added, among: lanes) ?? [added]
             for (process, part) in parts.enumerated() {
                 try pass(part, .added, of: lane, to: process)
             }
-            try pass(try rows.retracted.take(), .retracted, of: lane, to: 0)
+            try pass(retracted, .retracted, of: lane, to: 0)
         }
         guard lanes.own != 0, !lanes.driven.records.isEmpty else { return receivers }
         let records = lanes.driven.records.map { record in
@@ -69,7 +76,7 @@ final class SharedRounds {
         defer { kept = [] }
         let event = try channel.wait(lanes.advance)
         guard !kept.isEmpty || !lanes.results.isEmpty else { return event }
-        let none = try StoredRows(types: results.first?.rows.types ?? [], rows: [])
+        let none = try StoredRows(types: resultTypes, rows: [])
         func deliver(_ rows: StoredRows, as content: Content) throws {
             guard content == .panel else {
                 return try content == .added ? receive(rows, none) : receive(none, rows)

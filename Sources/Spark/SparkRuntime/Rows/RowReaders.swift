@@ -1,3 +1,4 @@
+internal import MillraceStreamCore
 package import SQLEngine
 
 /// Reads columns of `StoredRows`.
@@ -27,9 +28,16 @@ package final class StoredRowReader: RowReader {
 }
 
 /// Reads the numbers of `spark.range`.
-final class NumberReader: RowReader {
+final class NumberReader: Scan {
+    private struct Split: StatusRecord {
+        var start: Int64
+        var count: UInt64
+        var step: Int64
+    }
+
     /// What a row is assumed to cost, compared with a byte of a file.
     private static let rowBytes = 32
+    private static let splitsMax = 1 << 16
 
     private var next: Int64
     private var count: UInt64
@@ -68,5 +76,22 @@ final class NumberReader: RowReader {
             count = count - taken
         }
         return .piece(NumberReader(from: next, count: taken, step: step))
+    }
+
+    func plan(_ sizes: SplitSizes) throws -> ScanPlan? {
+        let each = max(sizes.bytes(ofTotal: byteCount), byteCount / Self.splitsMax)
+        let rest = NumberReader(from: next, count: count, step: step)
+        var splits: [ScanPlan.Split] = []
+        while case .piece(let piece as NumberReader) = rest.split(bytes: each) {
+            guard splits.count <= 2 * Self.splitsMax else { return nil }
+            let split = Split(start: piece.next, count: piece.count, step: step)
+            splits.append(ScanPlan.Split(try split.json, byteCount: piece.byteCount))
+        }
+        return ScanPlan(shared: [], splits: splits)
+    }
+
+    func reader(of content: [UInt8]) throws -> any RowReader {
+        let split = try Split.read(content)
+        return NumberReader(from: split.start, count: split.count, step: split.step)
     }
 }

@@ -35,10 +35,13 @@ package protocol BatchSource: AnyObject {
     func reader(columns: [[Int]]) throws -> any RowReader
     /// An estimate of the size without compression; nil if it is unknown.
     func byteCount() throws -> Int?
+    /// Whether its readers may be `Scan`s that other workers can read.
+    var isShared: Bool { get }
 }
 
 extension BatchSource {
     package func byteCount() throws -> Int? { nil }
+    package var isShared: Bool { false }
 }
 
 /// A table of `spark.readStream`. Its positions are small JSON texts.
@@ -48,6 +51,8 @@ package protocol StreamSource: AnyObject {
     var name: String { get }
     /// Whether the source gives a query no reason for an empty first trigger.
     var waitsForData: Bool { get }
+    /// As in `BatchSource`.
+    var isShared: Bool { get }
     /// The seconds between the calls of `refresh` in an idle query.
     var pollInterval: Double { get }
     /// - Parameter position: The committed position; nil for a new source.
@@ -77,6 +82,7 @@ package protocol StreamSource: AnyObject {
 extension StreamSource {
     package var pollInterval: Double { 1 }
     package var waitsForData: Bool { false }
+    package var isShared: Bool { false }
     package var hasBacklog: Bool { false }
     package func isDue(after waited: Duration) -> Bool { false }
     package func commit(_ position: String) {}
@@ -116,6 +122,13 @@ package protocol BatchSink: AnyObject, Sendable {
     func open(_ context: SinkContext) throws -> Int64
     /// Is called for every trigger, also an empty one.
     func write(_ rows: StoredRows, batchID: Int64, isCancelled: () -> Bool) throws
+    /// Whether `plan` may return a write.
+    var isShared: Bool { get }
+    /// Takes the place of `write` if several processes have rows, as in `QueryResult.Planner`.
+    func plan(batchID: Int64) throws -> (any Write)?
+    /// Takes the results of the last plan.
+    /// - Returns: false if the sink must get the rows through `write` after all.
+    func commit(_ results: [[UInt8]], batchID: Int64) throws -> Bool
     /// What the commit of the written batch must store, so that a later run can do the work of
     /// `didCommit`. Nil keeps the last note. A commit that is repeated calls this again.
     func commitNote() throws -> [UInt8]?
@@ -129,6 +142,9 @@ extension BatchSink {
     package var needsRepeatedBatches: Bool { true }
     package var repeatsBatchOfSpark: Bool { false }
     package var interval: Duration? { nil }
+    package var isShared: Bool { false }
+    package func plan(batchID: Int64) throws -> (any Write)? { nil }
+    package func commit(_ results: [[UInt8]], batchID: Int64) throws -> Bool { false }
     package func commitNote() throws -> [UInt8]? { nil }
     package func didCommit(batchID: Int64) throws {}
     package func close() {}

@@ -1,5 +1,6 @@
 internal import MillraceBase
 package import MillraceConnectors
+package import SQLLanguage
 package import SQLValues
 package import SparkWire
 
@@ -11,7 +12,7 @@ package struct ScanContext {
     package var trigger: EnclosingTrigger?
     /// Set if executors could run lanes of the query.
     var provenance: QueryProvenance?
-    /// False in an executor, which gets the rows of all tables except topics from the driver.
+    /// False in an executor, which gets splits or rows of its tables from the driver.
     var opensTables = true
     /// The sources that have taken filters from the plan.
     var filteredSources: [TableDefinition: any BatchSource] = [:]
@@ -53,6 +54,20 @@ package protocol TableSources: Sendable {
     func staticFiles(
         _ table: TableDefinition, _ context: ScanContext
     ) throws(SparkError) -> any StaticFileSource
+    /// The scan with which an executor reads the splits of a `ScanPlan`.
+    /// - Parameter request: What the driver has offered to the table.
+    func scan(
+        of table: ScannedTable, shared: [UInt8], request: StoreRequest?, _ context: ScanContext
+    ) throws -> any Scan
+    /// The write with which an executor stores its rows.
+    func write(_ description: [UInt8], _ context: ScanContext) throws -> any Write
+}
+
+/// What one scan reads.
+package struct ScannedTable {
+    package let definition: TableDefinition
+    /// For each column of the scan, as in `ScanColumn.path`.
+    package let columns: [[Int]]
 }
 
 /// The files of a join's static side, which can change while the query runs.

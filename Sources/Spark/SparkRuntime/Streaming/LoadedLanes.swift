@@ -36,8 +36,11 @@ final class LoadedLanes {
             spread.refuse("it has state and no checkpoint, so a lost process would lose that state")
         } else if try checkpoint?.canLend() == false {
             spread.refuse("the cluster's feature transaction.version is below 2")
-        } else if compiled.sources.isEmpty, !compiled.callsPython, !compiled.hasShuffle {
-            // The driver reads and writes such rows anyway.
+        } else if compiled.sources.isEmpty, !compiled.callsPython, !compiled.hasShuffle,
+            !compiled.streams.contains(where: \.source.isShared)
+                || !output.isShared && output.sharedSink == nil
+        {
+            // The driver reads or writes such rows anyway.
             spread.keepInDriver()
         }
     }

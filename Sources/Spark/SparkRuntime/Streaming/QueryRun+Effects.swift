@@ -57,7 +57,7 @@ extension QueryRun {
             try compute(work, in: query)
         case .callSink:
             let batch = numbering
-            try output.deliver(batch)
+            try output.deliver(batch, of: try running(work).query)
             log.writtenVersions = batch.written?.stored
         case .commit:
             let (work, query) = try running(work)
@@ -199,7 +199,8 @@ extension QueryRun {
         times.resetsWatermark = log.resetsWatermark == true
         output.rowCount = 0
         try statics.refresh(time: log.timestamp, hasData: log.hasData)
-        try query.begin(BeginCommand(wallTime: times.timestamp, times: times))
+        let holdsFrom = output.isShared ? compiled.smallBytes : nil
+        try query.begin(BeginCommand(wallTime: times.timestamp, times: times, holdsFrom: holdsFrom))
     }
 
     private func passOnRecords(of query: QueryLanes, _ states: LaneStates?) throws {

@@ -270,8 +270,8 @@ final class StreamSources {
         let scans = zip(others, log.positions).filter { $1.committed != $1.end }.flatMap {
             table, position in
             table.scans.map { topic, columns in
-                RowFeed.Scan(
-                    topic: topic,
+                RowFeed.Source(
+                    topic: topic, isShared: table.source.isShared,
                     makeReader: {
                         try table.source.reader(
                             from: position.committed, to: position.end, columns: columns)

@@ -12,6 +12,8 @@ final class TriggerOutput {
     private(set) var dashboard: DashboardSink?
     private(set) var external: (any BatchSink)?
     private(set) var context: ContextRun?
+    /// Whether each process can write its own rows to `external`.
+    private(set) var isShared = false
     private var hasDeliveredRows = false
     private var panel: QueryTask.Sink?
     /// As in `BatchSink`.
@@ -42,6 +44,7 @@ final class TriggerOutput {
         case .external(let sink):
             description = sink.description
             external = sink
+            isShared = sink.isShared && mode == .append
             needsRepeatedBatches = sink.needsRepeatedBatches
             callback = (
                 StoredRows.Builder(types: fields.map(\.type)),
@@ -100,8 +103,16 @@ final class TriggerOutput {
     }
 
     /// Passes the trigger's rows to a callback sink.
-    func deliver(_ batch: BatchNumbering) throws {
-        if let callback { try callback.call(batch, try callback.rows.take()) }
+    func deliver(_ batch: BatchNumbering, of query: QueryLanes) throws {
+        if let callback {
+            let own = try callback.rows.take()
+            let results = try query.group?.store(own, in: query) {
+                try external?.plan(batchID: batch.next)
+            }
+            if try results.flatMap({ try external?.commit($0, batchID: batch.next) }) != true {
+                try callback.call(batch, try query.group?.gathered(after: own) ?? own)
+            }
+        }
         if rowCount > 0 { hasDeliveredRows = true }
     }
 }

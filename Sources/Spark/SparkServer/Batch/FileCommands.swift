@@ -18,6 +18,7 @@ extension PlanExecution {
             partitionBy: request.strings(.partitioningColumns),
             division: (parts.count, parts.key == .number),
             threads: session.querySettings.resources.threadCount, in: session.data.fileSession)
+        write.isDivisible = parts.isOpen
         write.isStopping = { [operation] in operation.isCancelled }
 
         let path = request.string(.path) ?? options["path"] ?? ""
@@ -26,7 +27,7 @@ extension PlanExecution {
             mode: request.saveMode, readsTarget: !own.isEmpty,
             didList: { refresh(own, below: path, lacking: $0) },
             isCancelled: { operation.isCancelled }
-        ) { () throws(SparkError) in try session.data.rows(of: parts.rows, order: .rows) }
+        ) { plan throws(SparkError) in try session.data.result(of: parts.rows, plan: plan) }
         session.server.refreshPersisted { FileTable.isRead(by: $0, below: path) }
     }
 
@@ -73,12 +74,13 @@ extension StreamingQuery.Sink {
         }
 
         let parts = try session.planner.partitioned(frame)
-        let write = try FileWrite(
+        var write = try FileWrite(
             format, path: request.string(.path), options: options, fields: frame.fields,
             flags: frame.schema.map(\.nullability),
             partitionBy: request.strings(.partitioningColumnNames),
             division: (parts.count, parts.key == .number),
             threads: session.querySettings.resources.threadCount, in: session.data.fileSession)
+        write.isDivisible = parts.isOpen
         return .external(try FileStreamSink(write))
     }
 }

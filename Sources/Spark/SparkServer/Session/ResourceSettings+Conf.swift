@@ -1,5 +1,6 @@
 internal import SQLEngine
 internal import SQLValues
+internal import SparkConnectors
 internal import SparkWire
 
 // The settings `spark.millrace.*`.
@@ -18,7 +19,7 @@ extension ResourceSettings {
                     (Self.allCases.map(\.rawValue) + [
                         SessionConfig.standbysKey, SessionConfig.kafkaServersKey,
                         SessionConfig.statePackagesKey, SessionConfig.intervalKey,
-                        SessionConfig.timeAheadKey,
+                        SessionConfig.timeAheadKey, SharedPaths.key,
                     ] + PinnedSetting.allCases.map(\.rawValue))
                     .joined(separator: ", ")
                 throw SparkError(.illegalArgument, "unknown setting \(name); use one of \(known)")

@@ -1,5 +1,6 @@
 internal import MillraceStreams
 internal import SQLLanguage
+internal import SparkConnectors
 internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire
@@ -194,6 +195,9 @@ struct SessionConfig: Sendable {
         } else if let valid = PinnedSetting(rawValue: key)?.validValues {
             guard !valid.contains(word) else { return }
             throw invalid("OUT_OF_RANGE", "use \(valid.joined(separator: " or "))")
+        } else if key == SharedPaths.key {
+            guard SharedPaths(checking: value) == nil else { return }
+            throw invalid("OUT_OF_RANGE", "use absolute paths between commas, such as /mnt/data")
         } else if key == kafkaServersKey {
             guard word != "auto", word != "program" else { return }
             throw invalid("OUT_OF_RANGE", "use auto or program")

@@ -54,18 +54,30 @@ extension PlanExecution {
     private func writeOnce(
         _ frame: DataFrame, to target: DataSourceCall, at pin: TablePin?
     ) throws(SparkError) {
-        // A store chooses its own files.
-        let parts =
-            target.store == nil
-            ? try session.planner.partitioned(frame) : PartitionedFrame(rows: frame)
-        let result = try session.data.rows(of: parts.rows, at: pin)
-        let (rows, sizes) = try RowDivision(result, as: parts).grouped()
-
         var call = target
-        call["SIZES"] = sizes.map { "\($0)" }.joined(separator: " ")
         call[TablePin.option] = pin?.version
-        try PythonFormat(call, schema: frame.schema, isStream: false, in: session.server.queries)
-            .sink.save(rows) { [operation] in operation.isCancelled }
+        func makeSink() -> ConnectorSink {
+            PythonFormat(call, schema: frame.schema, isStream: false, in: session.server.queries)
+                .sink
+        }
+        let isCancelled: @Sendable () -> Bool = { [operation] in operation.isCancelled }
+
+        guard target.store == nil else {
+            // A store chooses its own files, but a program can ask for a single one.
+            let parts =
+                session.server.options.job?.processes == nil
+                ? nil : try session.planner.partitioned(frame)
+            let isSingle = parts?.isOpen == false && parts?.count == 1
+            return try makeSink().save(isCancelled: isCancelled) { plan throws(SparkError) in
+                try session.data.result(of: frame, at: pin, plan: isSingle ? nil : plan)
+            }
+        }
+
+        let parts = try session.planner.partitioned(frame)
+        let result = try session.data.rows(of: parts.rows, order: .rows)
+        let (rows, sizes) = try RowDivision(result, as: parts).grouped()
+        call["SIZES"] = sizes.map { "\($0)" }.joined(separator: " ")
+        try makeSink().save(rows, isCancelled: isCancelled)
     }
 
     /// Whether the write has lost a race, and another attempt would keep the winner's commit. An

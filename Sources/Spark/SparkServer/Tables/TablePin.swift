@@ -71,13 +71,17 @@ extension SessionData {
     }
 
     /// Computes the rows of a write. It bypasses caches that can hold another version.
-    func rows(of frame: DataFrame, at pin: TablePin?) throws(SparkError) -> StoredRows {
+    func result(
+        of frame: DataFrame, at pin: TablePin? = nil, plan: QueryResult.Planner?
+    ) throws(SparkError) -> QueryResult {
         var relation = try batchRelation(frame)
         if let pin {
             relation =
                 persisted.holdsOnly(pin.version, of: pin.scans)
                 ? pin.applied(to: relation) : try executable(pin.applied(to: frame.relation))
         }
-        return try run(relation, order: .rows)
+        return try BatchQuery.write(
+            relation, origin: RequestScope.current?.origin, settings: settings, in: server.queries,
+            isCancelled: RequestScope.cancellation, plan: plan)
     }
 }

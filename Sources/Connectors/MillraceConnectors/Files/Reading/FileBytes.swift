@@ -19,6 +19,8 @@ final class FileBytes {
     private let file: FileEntry
     private let store: any FileStore
     private let fetchBytes: Int
+    /// The bytes to read.
+    let range: Range<Int>
     /// The first chunk, kept so that a small file is fetched once.
     private var head: [UInt8] = []
     private var offset: Int64 = 0
@@ -27,13 +29,19 @@ final class FileBytes {
     private var input: ArraySlice<UInt8> = []
 
     var isCompressed: Bool { compression != nil }
-    var hasUnread: Bool { offset < file.size }
+    var hasUnread: Bool { offset < range.upperBound }
 
-    init(_ file: FileEntry, in store: any FileStore, fetchBytes: Int = chunkBytes) throws {
+    /// - Parameter range: A part of a plain file; nil for all of any file.
+    init(
+        _ file: FileEntry, in store: any FileStore, range: Range<Int>? = nil,
+        fetchBytes: Int = chunkBytes
+    ) throws {
         self.fetchBytes = fetchBytes
         self.file = file
         self.store = store
-        guard file.size > 0 else { return }
+        self.range = range ?? 0..<max(Int(file.size), 0)
+        offset = Int64(self.range.lowerBound)
+        guard offset == 0, hasUnread else { return }
         head = try fetch()
         if let format = Self.otherFormats.first(where: { head.starts(with: $0.magic) }) {
             throw BadFile(
@@ -91,25 +99,30 @@ final class FileBytes {
     }
 
     private func nextStored() throws -> [UInt8]? {
-        guard offset < file.size else { return nil }
+        guard hasUnread else { return nil }
         let chunk = offset == 0 ? head : try fetch()
         offset += Int64(chunk.count)
         return chunk
     }
 
     private func fetch() throws -> [UInt8] {
-        let count = Int(min(file.size - offset, Int64(fetchBytes)))
-        return try store.bytes(of: file, at: Int(offset)..<Int(offset) + count)
+        let chunk = (Int(offset)..<range.upperBound).prefix(fetchBytes)
+        return try store.bytes(of: file, at: chunk, readsAhead: range.count == file.size)
     }
 }
 
 extension FileStore {
     /// Reads a range that lies within the file's listed size.
-    func bytes(of file: FileEntry, at range: Range<Int>) throws -> [UInt8] {
+    func bytes(of file: FileEntry, at range: Range<Int>, readsAhead: Bool = true) throws -> [UInt8]
+    {
         guard !range.isEmpty else { return [] }
-        guard let bytes = try read(file, at: Int64(range.lowerBound), count: range.count) else {
-            throw FileBytes.Vanished()
-        }
+        let found =
+            if !readsAhead, let store = self as? any ReadAheadStore {
+                try store.read(file, only: range)
+            } else {
+                try read(file, at: Int64(range.lowerBound), count: range.count)
+            }
+        guard let bytes = found else { throw FileBytes.Vanished() }
         guard bytes.count == range.count else {
             throw ConnectorError("\(file.path) is shorter than its listed \(file.size) bytes")
         }

@@ -18,7 +18,7 @@ final class FileText {
     private let bytes: FileBytes
     private let encoding: TextEncoding
     private let converter: TextConverter?
-    /// Nil while the text is in `head`.
+    /// The bytes of the file before the text; nil while the text is in `head`.
     private var markLength: Int?
     private var head: [UInt8] = []
     private var buffer: [UInt8] = []
@@ -36,10 +36,11 @@ final class FileText {
         let isSingleByte = encoding.isSingleByte
         recordConverter = isSingleByte ? TextConverter(from: encoding) : nil
         converter = isSingleByte || encoding.isUTF8 ? nil : TextConverter(from: encoding)
+        if bytes.range.lowerBound > 0 { markLength = bytes.range.lowerBound }
     }
 
     /// The position in the file of the text's start; nil unless the window has the file's bytes.
-    private var origin: Int64? {
+    var origin: Int64? {
         converter == nil && !bytes.isCompressed ? markLength.map { Int64($0) } : nil
     }
 

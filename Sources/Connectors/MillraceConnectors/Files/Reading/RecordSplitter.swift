@@ -1,8 +1,8 @@
 package import MillraceBase
 internal import MillraceFormats
 
-/// Reads a text file once from its start, as records that other threads can parse. `FileCursor`
-/// reads a file that may grow, from a checkpoint.
+/// Reads a text file, or some of its lines, once, as records that other threads can parse.
+/// `FileCursor` reads a file that may grow, from a checkpoint.
 package final class RecordSplitter {
     package typealias Record = UnsafeBufferPointer<UInt8>
     /// The length of a record, without and with its ending.
@@ -24,14 +24,56 @@ package final class RecordSplitter {
     /// Why the window cannot grow. It is thrown after the records before it.
     private var failure: (any Error)?
 
+    /// - Parameter lines: Selects the lines that start within these bytes. Beyond the file's start,
+    ///   that requires `hasPlainLines`.
     package init(
-        _ file: FileEntry, in store: any FileStore, framing: FileFraming, encoding: TextEncoding
+        _ file: FileEntry, in store: any FileStore, framing: FileFraming, encoding: TextEncoding,
+        lines: Range<Int>? = nil
     ) throws {
         self.framing = framing
         // The allocator reuses memory of this size. For a bucket, fewer requests matter more.
         let chunkBytes = store is LocalFileStore ? 2 << 20 : FileBytes.chunkBytes
-        text = FileText(try FileBytes(file, in: store, fetchBytes: chunkBytes), encoding)
+        let range = try lines.map { try Self.wholeLines(from: $0, of: file, in: store) }
+        text = FileText(
+            try FileBytes(file, in: store, range: range, fetchBytes: chunkBytes), encoding)
     }
+
+    /// The bytes of the lines that start within a range.
+    private static func wholeLines(
+        from range: Range<Int>, of file: FileEntry, in store: any FileStore
+    ) throws -> Range<Int> {
+        let size = Int(file.size)
+        let framing = FileFraming(.line)
+        func lineStart(from position: Int, before limit: Int) throws -> Int? {
+            guard position > 0, position < size else { return min(position, size) }
+
+            var probe = (position - 1..<size).prefix(16 << 10)
+            while probe.lowerBound < limit {
+                let line = try store.bytes(of: file, at: probe, readsAhead: false)
+                    .withUnsafeBufferPointer {
+                        framing.extent(in: $0, isAtEnd: probe.upperBound == size)
+                    }
+                if let line { return probe.lowerBound + line.length + line.endingLength }
+
+                // The last byte can be the first half of CRLF.
+                let count = min(2 * probe.count, FileBytes.chunkBytes)
+                probe = (probe.upperBound - 1..<size).prefix(count)
+            }
+            return nil
+        }
+
+        let end = range.upperBound
+        guard let first = try lineStart(from: range.lowerBound, before: end), first < end else {
+            return size..<size
+        }
+        guard let next = try lineStart(from: end, before: end + recordBytesMax) else {
+            throw RecordTooLong()
+        }
+        return first..<next
+    }
+
+    /// Whether each line ending in the file's own bytes ends a record. It is known after a read.
+    package var hasPlainLines: Bool { framing.endsAtEveryLine && text?.origin != nil }
 
     private init(continuing other: RecordSplitter) {
         number = other.number

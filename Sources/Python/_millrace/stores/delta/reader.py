@@ -107,6 +107,13 @@ class FileReader:
     def prune(self, names: list[str]) -> None:
         self.names = names
 
+    def local_paths(self, partitions: list[InputPartition]) -> set[str]:
+        if not self.location.is_local:
+            return set()
+
+        cloned = {file.path for each in partitions for file in each.value if file.path.startswith(("/", "file:/"))}
+        return {self.location.path, *(locations.split(path)[1] for path in cloned)}
+
     def open(self, files: Any, path: str) -> Any:
         """A shallow clone refers to the files of another table."""
         try:

@@ -10,7 +10,7 @@ from typing import Any
 import pyarrow
 from pyspark.sql import types
 
-from _millrace.stores.base import Context, Step, StoreWriter, warn
+from _millrace.stores.base import Context, PartWriter, Step, StoreWriter, warn
 from _millrace.stores.delta import schemas, staging
 from _millrace.stores.delta.features import check_writable
 from _millrace.stores.delta.head import Head
@@ -22,7 +22,7 @@ from _millrace.stores.delta.reader import CHANGE_FEED, CHANGE_TYPE
 from _millrace.stores.delta.rules import Rules, require
 from _millrace.stores.delta.running_batch import RunningBatch
 from _millrace.stores.delta.selections import ConditionSelection, KeyedMerge
-from _millrace.stores.delta.transaction import Transaction, conflict, partition_of
+from _millrace.stores.delta.transaction import Transaction, conflict, partition_of, path_of
 from _millrace.stores.engine import Engine, Expression
 from _millrace.stores.errors import StoreError
 from _millrace.stores.pins import Pin
@@ -81,6 +81,22 @@ def partition_columns(schema: Any, names: list[str]) -> list[str]:
     return names
 
 
+def rules_of(layout: Layout, context: Context) -> Rules:
+    return Rules(layout.schema, layout.properties, Engine.of(context.settings), layout.partition_by)
+
+
+class DeltaPart(PartWriter):
+    def __init__(self, layout: Layout, compression: str) -> None:
+        self.layout = layout
+        self.compression = compression
+        self.directory = layout.location.path
+
+    def write(self, batches: Iterator[pyarrow.RecordBatch], context: Context) -> dict[str, Action]:
+        with reported(self.layout.location):
+            added = staging.stage(self.layout, map(rules_of(self.layout, context).apply, batches), self.compression)
+        return {f"{self.directory}/{path_of(action)}": action for action in added}
+
+
 class DeltaWriter(StoreWriter):
     """Writes data files for one snapshot, and commits them as a Transaction."""
 
@@ -90,6 +106,7 @@ class DeltaWriter(StoreWriter):
         self.context = context
         self.choices = choices
         self.step = Step(None, 0, 0)
+        self.planned: tuple[Head | None, Transaction | None] = (None, None)
         self.batch = RunningBatch.of(context.settings)
         self.maintenance = Maintenance.of(location)
         self.is_maintained = choices.is_stream or bool(choices.compacts) or self.maintenance.writes >= STREAM_WRITES
@@ -180,10 +197,10 @@ class DeltaWriter(StoreWriter):
         return staging.stage(layout, batches, self.choices.compression)
 
     def rules(self, layout: Layout) -> Rules:
-        return Rules(layout.schema, layout.properties, Engine.of(self.context.settings), layout.partition_by)
+        return rules_of(layout, self.context)
 
-    def run(self, step: Step, prepare: Callable[[Transaction], None]) -> None:
-        """`prepare` stages the new files, and chooses those to remove."""
+    def begin(self, step: Step) -> tuple[Head | None, Transaction | None]:
+        """There is no transaction if the table has the step."""
         self.step = step
         choices = self.choices
         appends = not (choices.overwrites or choices.rewrite or self.context.key or self.context.mode in ("error", "ignore"))
@@ -191,13 +208,20 @@ class DeltaWriter(StoreWriter):
 
         with reported(self.location):
             log = head.log if head else self.base()
-            if not self.is_stored(head or log):
-                commit = Transaction(log, self.layout(log), changes_data=choices.changes_data or not log,
-                                     identifier=self.identifier(), identifier_expires=not step.stream,
-                                     cleans_log=not self.is_maintained)
-                if self.batch and choices.transaction:
-                    commit.stamps = self.batch.stamps(choices.transaction[0])
+            if self.is_stored(head or log):
+                return head, None
 
+            commit = Transaction(log, self.layout(log), changes_data=choices.changes_data or not log,
+                                 identifier=self.identifier(), identifier_expires=not step.stream,
+                                 cleans_log=not self.is_maintained)
+            if self.batch and choices.transaction:
+                commit.stamps = self.batch.stamps(choices.transaction[0])
+            return head, commit
+
+    def finish(self, head: Head | None, commit: Transaction | None, prepare: Callable[[Transaction], None]) -> None:
+        """`prepare` stages the new files, and chooses those to remove."""
+        if commit:
+            with reported(self.location):
                 try:
                     prepare(commit)
                 except Exception:
@@ -209,7 +233,7 @@ class DeltaWriter(StoreWriter):
 
         self.maintenance.writes += 1
         if self.is_maintained:
-            self.maintenance.run(self.stage, choices.compacts)
+            self.maintenance.run(self.stage, self.choices.compacts)
 
     def info(self, commit: Transaction) -> Action:
         choices = self.choices
@@ -231,22 +255,36 @@ class DeltaWriter(StoreWriter):
                 **({"userMetadata": choices.user_metadata} if choices.user_metadata else {})}
 
     def write(self, batches: Iterator[pyarrow.RecordBatch], step: Step) -> None:
-        self.run(step, lambda commit: self.prepare(commit, batches))
+        self.finish(*self.begin(step), lambda commit: self.prepare(commit, batches))
+
+    def plan(self, step: Step) -> PartWriter | None:
+        if self.choices.replace_where is not None or self.context.key:
+            return None
+
+        self.planned = self.begin(step)
+        commit = self.planned[1]
+        return DeltaPart(commit.layout, self.choices.compression) if commit else None
+
+    def commit(self, files: list[Action]) -> None:
+        self.finish(*self.planned, lambda commit: self.adopt(commit, files))
 
     def prepare(self, commit: Transaction, batches: Iterator[pyarrow.RecordBatch]) -> None:
         choices = self.choices
-        files = commit.base.files() if commit.base and choices.overwrites else []
         rules = self.rules(commit.layout)
         if choices.replace_where is None:
-            commit.added = self.stage(commit.layout, map(rules.apply, batches))
-            if choices.overwrites:
-                self.overwrite(commit, files)
-        else:
-            condition = rules.engine.condition(choices.replace_where, commit.layout.schema, "replaceWhere")
-            self.replace_where(commit, files, condition, map(rules.apply, batches))
+            self.adopt(commit, self.stage(commit.layout, map(rules.apply, batches)))
+            return
 
-        if commit.removed and not commit.changes_data:
-            self.rearrange(commit)
+        files = commit.base.files() if commit.base and choices.overwrites else []
+        condition = rules.engine.condition(choices.replace_where, commit.layout.schema, "replaceWhere")
+        self.replace_where(commit, files, condition, map(rules.apply, batches))
+        self.rearrange(commit)
+
+    def adopt(self, commit: Transaction, added: list[Action]) -> None:
+        commit.added = added
+        if self.choices.overwrites:
+            self.overwrite(commit, commit.base.files() if commit.base else [])
+        self.rearrange(commit)
 
     def overwrite(self, commit: Transaction, files: list[DataFile]) -> None:
         commit.removed = files
@@ -282,7 +320,10 @@ class DeltaWriter(StoreWriter):
         commit.added += self.stage(commit.layout, selection.rows(commit.removed, False))
 
     def rearrange(self, commit: Transaction) -> None:
-        """Such a commit conflicts only with changes of the rows in its own files."""
+        """A commit that only rearranges rows conflicts only with changes of the rows in its own files."""
+        if not commit.removed or commit.changes_data:
+            return
+
         missing = [field.name for field in commit.layout.schema
                    if not schemas.find(self.given, field.name) and schemas.GENERATED not in field.metadata]
         if missing:
@@ -298,7 +339,7 @@ class DeltaWriter(StoreWriter):
             commit.changes = staging.stage_changes(commit.layout, batches)
 
     def apply(self, upserts: pyarrow.Table, deletions: pyarrow.Table, step: Step) -> None:
-        self.run(step, lambda commit: self.merge(commit, upserts, deletions))
+        self.finish(*self.begin(step), lambda commit: self.merge(commit, upserts, deletions))
 
     def merge(self, commit: Transaction, upserts: pyarrow.Table, deletions: pyarrow.Table) -> None:
         merge = KeyedMerge(commit.layout, self.rules(commit.layout), self.context.key, upserts, deletions)

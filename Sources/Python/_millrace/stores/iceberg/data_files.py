@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import collections
+import functools
 import itertools
 import tempfile
 import uuid
@@ -52,7 +53,7 @@ class DataWriter:
         self.directory = properties.get("write.data.path", f"{table.location().rstrip('/')}/data").rstrip("/")
         stored = sanitize_column_names(self.schema)
         self.arrow_schema = iceberg_arrow.schema_to_pyarrow(stored)
-        self.statistics = iceberg_arrow.compute_statistics_plan(stored, properties)
+        self.properties = properties
         self.column_ids = iceberg_arrow.parquet_path_to_id_mapping(stored)
         self.codec = properties.get(CODEC, "zstd").lower()
         if self.codec not in ("zstd", "snappy", "gzip", "brotli", "lz4", "uncompressed") or not all(
@@ -62,6 +63,11 @@ class DataWriter:
         self.level = int(properties[LEVEL]) if LEVEL in properties and self.codec in ("zstd", "gzip", "brotli") else None
         self.target_size = int(properties.get(TARGET_SIZE, 512 << 20))
         self.paths: list[str] = []
+
+    @functools.cached_property
+    def statistics(self) -> Any:
+        """Each process computes it, because its modes are singletons that pickling would make equal."""
+        return iceberg_arrow.compute_statistics_plan(sanitize_column_names(self.schema), self.properties)
 
     def write(self, batches: Iterable[Any]) -> list[Any]:
         """The DataFiles. After an error, none remains."""

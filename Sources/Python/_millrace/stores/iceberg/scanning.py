@@ -1,6 +1,7 @@
 """Lists the data files of a snapshot, and reads them without their deleted rows."""
 from __future__ import annotations
 
+import os
 import collections
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -21,6 +22,7 @@ from _millrace.stores import batches
 from _millrace.stores.base import INPUT_FILE
 from _millrace.stores.errors import StoreError
 from _millrace.stores.iceberg import arrays, schemas
+from _millrace.stores.iceberg.files import is_local, normalized
 from _millrace.stores.iceberg.statistics import Selection
 from _millrace.stores.skipping.reader import SkippingReader, file_url
 
@@ -141,6 +143,10 @@ class FileReader:
         if missing := set(names) - {self.file_column, self.row_column, INPUT_FILE, *(field.name for field in self.fields)}:
             raise StoreError(f"the column {min(missing)} of the Iceberg table was renamed or dropped; load the table again")
         self.wanted = names
+
+    def local_paths(self, partitions: list[InputPartition]) -> set[str]:
+        paths = {path for each in partitions for scan in each.value for path in (scan.path, *scan.deletes)}
+        return {os.path.dirname(normalized(path)) for path in paths if is_local(path)}
 
     def find(self, fields: Sequence[Any], wanted: Any) -> int | None:
         for index, field in enumerate(fields):

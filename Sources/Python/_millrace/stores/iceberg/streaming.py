@@ -42,6 +42,9 @@ class StreamReader(DataSourceStreamReader):  # type: ignore[misc]
     def prune(self, names: list[str]) -> None:
         self.reader.prune(names)
 
+    def local_paths(self, partitions: list[Any]) -> set[str]:
+        return self.reader.local_paths(partitions)
+
     def read(self, partition: Any) -> Iterator[Any]:
         return self.reader.read(partition)
 

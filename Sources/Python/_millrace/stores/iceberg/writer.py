@@ -10,10 +10,11 @@ import pyarrow
 from pyspark.sql.types import StructField, StructType
 
 from _millrace.stores import batches
-from _millrace.stores.base import Context, Options, Step, StoreWriter
+from _millrace.stores.base import Context, Options, PartWriter, Step, StoreWriter
 from _millrace.stores.errors import StoreError
 from _millrace.stores.iceberg import arrays, commits, data_files, definitions, overwrites, scanning, schemas, travel
 from _millrace.stores.iceberg.catalogs import Address, prefixed
+from _millrace.stores.iceberg.files import normalized
 from _millrace.stores.iceberg.overwrites import OPERATION, is_blind_append
 from _millrace.stores.pins import Pin
 
@@ -52,6 +53,15 @@ def without_requirements(schema: Any) -> Any:
     return StructType([StructField(field.name, field.dataType, True, field.metadata) for field in schema])
 
 
+class IcebergPart(PartWriter):
+    def __init__(self, writer: data_files.DataWriter) -> None:
+        self.writer = writer
+        self.directory = normalized(writer.directory)
+
+    def write(self, rows: Iterator[Any], context: Context) -> dict[str, Any]:
+        return {normalized(file.file_path): file for file in self.writer.write(rows)}
+
+
 class BatchWriter(StoreWriter):
     """It creates a missing table, as the streaming sink does."""
 
@@ -73,6 +83,8 @@ class BatchWriter(StoreWriter):
         self.summary = prefixed(options, "snapshot-property.")
         options.accept(*(f"snapshot-property.{key}" for key in self.summary))
         self.pin = Pin.given(options)
+        # Whether this write has created the table.
+        self.is_new = False
         # IcebergTarget sets these two.
         self.pinned = json.loads(options.text("millrace.pinned") or "null")
         given = json.loads(options.text("millrace.definition") or "null")
@@ -81,15 +93,20 @@ class BatchWriter(StoreWriter):
         self.definition = definitions.Definition(*(given["definition"] if given else (context.partition_by, {})))
 
     def write(self, rows: Iterator[Any], step: Step) -> None:
-        is_new = not self.pinned and not self.address.place.exists() and definitions.create(self.address, self.columns,
-                                                                                            self.definition)
-        if not is_new and self.mode in ("error", "ignore"):
-            if self.mode == "error":
-                raise definitions.existing(self.address)
-        else:
-            self.write_existing(rows, is_new)
+        if part := self.plan(step):
+            self.commit(part.writer.write(rows))
 
-    def write_existing(self, rows: Iterator[Any], is_new: bool) -> None:
+    def plan(self, step: Step) -> IcebergPart | None:
+        if not self.pinned and not self.address.place.exists():
+            self.is_new |= definitions.create(self.address, self.columns, self.definition)
+        if self.is_new or self.mode not in ("error", "ignore"):
+            return self.plan_existing(self.is_new)
+
+        if self.mode == "error":
+            raise definitions.existing(self.address)
+        return None
+
+    def plan_existing(self, is_new: bool) -> IcebergPart:
         table = self.address.load()
         edit = commits.Edit([], branch=self.branch, summary=dict(self.summary))
         latest = overwrites.pin_of(table, travel.head(table.metadata, self.branch))
@@ -105,7 +122,12 @@ class BatchWriter(StoreWriter):
         else:
             table = self.prepared(table)
         arrays.check(pyarrow.struct(batches.arrow_schema(self.schema)), table.schema().as_struct())
-        edit.added = data_files.DataWriter(table, self.overrides).write(rows)
+        self.planned = table, edit, pin
+        return IcebergPart(data_files.DataWriter(table, self.overrides))
+
+    def commit(self, files: list[Any]) -> None:
+        table, edit, pin = self.planned
+        edit.added = files
         if self.pinned:
             edit.summary[OPERATION] = self.pinned["operation"]
             edit.removed = lambda current, head: replaced_files(self.pinned, current, head)

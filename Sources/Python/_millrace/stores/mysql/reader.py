@@ -208,6 +208,9 @@ class MySQLReader(FilteredReader):
     def partitions(self) -> list[InputPartition]:
         return list(map(InputPartition, self.parts))
 
+    def local_paths(self, partitions: list[InputPartition]) -> set[str]:
+        return self.address.tls.files()
+
     def expression(self, field: Any) -> str:
         """The server's text for a FLOAT has only six digits."""
         column = quote(field.name)

@@ -66,6 +66,10 @@ class TLS:
     identity: str | None = None
     password: str | None = None
 
+    def files(self) -> set[str]:
+        given = [text for text in (self.trusted, self.identity) if text and not text.lstrip().startswith("-----BEGIN")]
+        return {os.path.abspath(pem_file(text) or "") for text in given}
+
     def context(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = self.verifies and self.checks_host

@@ -35,8 +35,8 @@ package struct ExchangeMessage: Sendable {
         case staticRows
         /// Starts a trigger.
         case begin
-        /// One lane's input for the next round, as offsets or as rows.
-        case ranges, rows
+        /// One lane's input for the next round, as offsets, as a part of a table or as rows.
+        case ranges, split, rows
         case round
         /// Elements for the next keyed operator, from any process to any other.
         case blocks, lastBlocks
@@ -44,6 +44,10 @@ package struct ExchangeMessage: Sendable {
         case results
         case ran
         case report, reported
+        /// Lets an executor write the rows that it has kept, but not publish them.
+        case store, stored
+        /// Requests those rows instead, as `results`.
+        case gather
         /// Lends the transaction.
         case write, written
         case committed
@@ -62,6 +66,9 @@ package struct ExchangeMessage: Sendable {
         self.kind = kind
         self.body = body
     }
+
+    /// A copy of the body.
+    package var content: [UInt8] { withExtendedLifetime(body) { Array(body.bytes) } }
 
     /// Decodes a body that is JSON.
     package func value<Value: Decodable>(as _: Value.Type = Value.self) throws -> Value {
@@ -98,6 +105,10 @@ extension AttemptLink {
         try send(kind, Bytes(start: nil, count: 0), to: process)
     }
 
+    package func send(_ kind: ExchangeMessage.Kind, bytes: [UInt8], to process: Int) throws {
+        try bytes.withUnsafeBufferPointer { try send(kind, $0, to: process) }
+    }
+
     /// Sends a value as JSON.
     package func send(
         _ kind: ExchangeMessage.Kind, value: some Encodable, to processes: some Sequence<Int>
@@ -105,9 +116,7 @@ extension AttemptLink {
         let writer = JSONWriter()
         try writer.encode(value)
         let bytes = writer.withBytes { Array($0) }
-        try bytes.withUnsafeBufferPointer { bytes in
-            for process in processes { try send(kind, bytes, to: process) }
-        }
+        for process in processes { try send(kind, bytes: bytes, to: process) }
     }
 }
 

@@ -1,0 +1,91 @@
+"""The batch program of test_shared_work.py. It copies the inputs below its argument, and prints the errors that it expects."""
+import json
+import sys
+
+from pyspark.errors import PySparkException
+from pyspark.sql import SparkSession
+from pyspark.sql import functions as F
+
+SCHEMA = "id long, name string"
+spark = SparkSession.builder.getOrCreate()
+root = sys.argv[1]
+
+
+def read(name, kind, **options):
+    return spark.read.load(f"{root}/in/{name}", kind, SCHEMA, **options)
+
+
+def texts():
+    sources = {
+        "csv": read("plain.csv", "csv", header=True, comment="#"), "latin": read("latin.csv", "csv", encoding="ISO-8859-1"),
+        "json": read("plain.json", "json"), "gzip": read("gzip", "json"), "quoted": read("quoted", "csv", multiLine=True),
+        "groups": read("groups.parquet", "parquet")}
+    for name, frame in sources.items():
+        frame.write.parquet(f"{root}/out/{name}")
+
+    days = spark.read.parquet(f"{root}/in/days").where("day > 0 AND id >= 600")
+    days.select("*", F.col("_metadata.file_name").alias("file")).write.json(f"{root}/out/days")
+    try:
+        read("bad.json", "json", mode="FAILFAST").write.parquet(f"{root}/out/bad")
+    except PySparkException as error:
+        print(json.dumps(str(error)))
+
+
+def layouts():
+    rows = read("groups.parquet", "parquet")
+    rows.coalesce(1).write.parquet(f"{root}/out/single")
+    rows.orderBy(F.desc("id")).write.parquet(f"{root}/out/sorted")
+    rows.orderBy(F.desc("id")).localCheckpoint().select(F.udf(abs, "long")("id").alias("id")).write.parquet(f"{root}/out/kept")
+    rows.where("id % 2 = 0").join(read("plain.json", "json").where("id % 3 = 0"), ["id", "name"], "full").write.parquet(
+        f"{root}/out/joined")
+
+    parted = rows.withColumn("part", F.col("id") % 3)
+    parted.write.parquet(f"{root}/out/parted", partitionBy="part")
+    parted.where("id > 9").write.parquet(f"{root}/out/parted", "overwrite", "part")
+    parted.where("part = 1").write.option("partitionOverwriteMode", "dynamic").parquet(f"{root}/out/parted", "overwrite", "part")
+    rows.write.format("avro").save(f"{root}/out/avro")
+    rows.write.format("avro").save(f"{root}/out/avro", mode="append")
+    spark.read.load(f"{root}/out/avro", "avro").write.parquet(f"{root}/out/twice")
+
+
+def tables():
+    rows = read("groups.parquet", "parquet").withColumn("part", F.col("id") % 8)
+    for kind in ("delta", "iceberg"):
+        rows.where("id % 2 = 0").write.save(f"{root}/out/db/{kind}", kind, partitionBy="part")
+        rows.write.save(f"{root}/out/db/{kind}", kind, "overwrite", "part")
+
+    spark.conf.set("spark.sql.catalog.lake.type", "hadoop")
+    spark.conf.set("spark.sql.catalog.lake.warehouse", f"{root}/out")
+    typed = rows.selectExpr("*", "CAST(id AS DECIMAL(9, 2)) price", "CAST(id AS DECIMAL(20, 5)) total",
+                            "date_from_unix_date(int(part)) day")
+    typed.writeTo("lake.db.typed").partitionedBy(F.partitioning.bucket(5, "id"), F.partitioning.days("day")).create()
+    spark.table("lake.db.typed").where("price = id AND total = id").write.parquet(f"{root}/out/from_iceberg")
+
+    spark.read.load(f"{root}/in/delta", "delta").where("id % 5 > 0").write.parquet(f"{root}/out/from_delta")
+    spark.sql(f"ALTER TABLE delta.`{root}/out/db/delta` ADD CONSTRAINT small CHECK (id < 6000)")
+    try:
+        rows.withColumn("id", F.col("id") + 1).write.save(f"{root}/out/db/delta", "delta", "append")
+    except PySparkException as error:
+        print(json.dumps(str(error)))
+
+
+def streams():
+    for kind in ("parquet", "delta"):
+        source = spark.readStream.load(f"{root}/in/gzip", "json", SCHEMA, maxFilesPerTrigger=6)
+        source.writeStream.trigger(availableNow=True).start(f"{root}/out/stream_{kind}", kind,
+                                                            checkpointLocation=kind).awaitTermination()
+
+
+def ranges():
+    url = spark.conf.get("spark.test.url")
+    bounds = {"id": (1000, 4000), "at": ("2026-01-02 03:00:00", "2026-01-20")}
+    for column, (lower, upper) in bounds.items():
+        rows = spark.read.jdbc(url, "rows", column, lower, upper, 7)
+        rows.where("name <> 'é7'").write.parquet(f"{root}/out/{column}")
+
+    halves = spark.read.jdbc(url, "rows", predicates=["id < 10", "id >= 5000", "id IS NULL"])
+    halves.write.parquet(f"{root}/out/predicates")
+
+
+for part in sys.argv[2:]:
+    globals()[part]()
