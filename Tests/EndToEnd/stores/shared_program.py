@@ -69,6 +69,19 @@ def tables():
         print(json.dumps(str(error)))
 
 
+def changes():
+    table = f"delta.`{root}/in/delta`"
+    spark.range(5990, 6010).selectExpr("id", "'new' name", "id DIV 8 part").createOrReplaceTempView("arrivals")
+    spark.sql(f"""MERGE INTO {table} t USING arrivals s ON t.id = s.id
+                  WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *""")
+    spark.sql(f"DELETE FROM {table} WHERE id % 1000 = 1")
+    spark.table(table).drop("part").write.save(f"{root}/out/copy", "delta")
+    spark.table(table).where("id < 5000").write.save(f"{root}/in/delta", "delta", "overwrite", overwriteSchema=True)
+
+    read("groups.parquet", "parquet").write.parquet(f"{root}/out/own")
+    spark.read.parquet(f"{root}/out/own").where("id > 99").write.parquet(f"{root}/out/own", "overwrite")
+
+
 def streams():
     for kind in ("parquet", "delta"):
         source = spark.readStream.load(f"{root}/in/gzip", "json", SCHEMA, maxFilesPerTrigger=6)

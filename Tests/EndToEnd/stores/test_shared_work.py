@@ -89,11 +89,11 @@ def run_parts(millrace, cluster, directory):
     node = cluster()
     write_inputs(directory / "data/in")
 
-    def run(*names, root=directory / "data", settings=None):
+    def run(*names, root=directory / "data", settings=None, is_shared=True):
         with start_job(millrace, node, directory, PROGRAM, settings or {"spark.millrace.sharedPaths": f"/a, {root}"}) as job:
             driver = job.start_driver(str(root), *names, stdout=subprocess.PIPE, text=True)
             output = driver.communicate(timeout=TIMEOUT)[0]
-        assert driver.returncode == 0 and "only in the driver" not in job.log(), job.log()
+        assert driver.returncode == 0 and ("only in the driver" not in job.log()) == is_shared, job.log()
         return list(map(json.loads, output.splitlines()))
 
     run.node = node
@@ -163,6 +163,18 @@ def test_each_process_writes_data_files_of_one_commit(run_parts, directory):
 
 
 @pytest.mark.slow
+def test_statements_and_overwrites_can_read_their_own_target(run_parts, directory):
+    add_delta_input(directory / "data")
+    # Executors cannot repeat a plan whose version of a table an overwrite has pinned.
+    run_parts("changes", is_shared=False)
+
+    merged = [row for row in [*ROWS[:5990], *((number, "new") for number in range(5990, 6010))] if row[0] % 1000 != 1]
+    assert in_delta(directory / "data/out/copy") == merged
+    assert in_delta(directory / "data/in/delta") == [row for row in merged if row[0] < 5000]
+    assert (stored(directory / "data/out/own"), writers(directory / "data/out/own")) == (ROWS[100:], {0, 1, 2})
+
+
+@pytest.mark.slow
 def test_a_bucket_needs_no_setting(run_parts, directory):
     data = directory / "data"
     with Moto() as moto:
@@ -202,10 +214,12 @@ def test_each_process_reads_its_own_ranges_of_postgresql(run_parts, directory):
 
 
 UNSHARED = """from pyspark.sql import SparkSession
-numbers = SparkSession.builder.getOrCreate().range(5000)
-for kind in ("parquet", "delta", "iceberg"):
+spark = SparkSession.builder.getOrCreate()
+spark.range(5000).coalesce(1).write.json("/proc/self/cwd/in")
+for kind in ("parquet", "delta", "iceberg", "json"):
     try:
-        numbers.write.save(f"/proc/self/cwd/db/{kind}", kind)
+        rows = spark.read.json("/proc/self/cwd/in") if kind == "json" else spark.range(5000)
+        rows.write.save(f"/proc/self/cwd/db/{kind}", kind)
     except Exception as error:
         print(kind, "remove it from spark.millrace.sharedPaths" in str(error))
 """
@@ -219,7 +233,7 @@ def test_a_directory_that_is_not_really_shared_fails_before_the_commit(millrace,
     # Each process has its own working directory.
     with start_job(millrace, cluster(), directory, program, {"spark.millrace.sharedPaths": "/proc/self/cwd"}) as job:
         output = job.start_driver(stdout=subprocess.PIPE, text=True).communicate(timeout=TIMEOUT)[0]
-    assert output.split() == ["parquet", "True", "delta", "True", "iceberg", "True"], job.log()
+    assert output.split() == ["parquet", "True", "delta", "True", "iceberg", "True", "json", "True"], job.log()
 
 
 STREAMS = """import sys

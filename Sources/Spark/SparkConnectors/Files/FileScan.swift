@@ -506,6 +506,8 @@ extension FileTable {
         throw SparkError(
             .runtime,
             "[FAILED_READ_FILE.FILE_NOT_EXIST] \(url) was removed after the DataFrame was "
-                + "defined; define the DataFrame again, or set the option ignoreMissingFiles")
+                + "defined; define the DataFrame again, or set the option ignoreMissingFiles"
+                + (access.isOfExecutor && url.hasPrefix("file:")
+                    ? "; if the file exists, \(SharedPaths.remedy)" : ""))
     }
 }

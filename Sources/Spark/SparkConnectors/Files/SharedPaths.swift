@@ -4,6 +4,7 @@ internal import SparkWire
 /// The local directories that all workers have mounted, with the same contents.
 package struct SharedPaths: Hashable, Sendable {
     package static let key = "spark.millrace.sharedPaths"
+    static let remedy = "mount that directory on all workers, or remove it from \(key)"
 
     private let directories: [FileAddress]
 
@@ -29,7 +30,7 @@ package struct SharedPaths: Hashable, Sendable {
     static func notShared(_ directory: FileAddress) -> SparkError {
         SparkError(
             .runtime,
-            "the driver cannot find a file that another worker has written to \(directory); mount "
-                + "that directory on all workers, or remove it from \(key)")
+            "the driver cannot find a file that another worker has written to \(directory); "
+                + remedy)
     }
 }

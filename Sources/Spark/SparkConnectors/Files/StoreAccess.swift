@@ -17,6 +17,7 @@ struct StoreAccess: Hashable, Sendable {
     private static let known = Mutex<[StoreAccess]>([])
 
     let sharedPaths: SharedPaths
+    private(set) var isOfExecutor = false
     private let settings: StoreSettings
     private let python: String
 
@@ -32,6 +33,7 @@ struct StoreAccess: Hashable, Sendable {
         settings = try Description.read(content).settings
         self.python = python
         sharedPaths = SharedPaths(nil)
+        isOfExecutor = true
     }
 
     /// Its secrets are references, which each worker resolves.

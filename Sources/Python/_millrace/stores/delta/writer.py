@@ -199,6 +199,9 @@ class DeltaWriter(StoreWriter):
     def rules(self, layout: Layout) -> Rules:
         return rules_of(layout, self.context)
 
+    def run(self, step: Step, prepare: Callable[[Transaction], None]) -> None:
+        self.finish(*self.begin(step), prepare)
+
     def begin(self, step: Step) -> tuple[Head | None, Transaction | None]:
         """There is no transaction if the table has the step."""
         self.step = step
@@ -255,7 +258,7 @@ class DeltaWriter(StoreWriter):
                 **({"userMetadata": choices.user_metadata} if choices.user_metadata else {})}
 
     def write(self, batches: Iterator[pyarrow.RecordBatch], step: Step) -> None:
-        self.finish(*self.begin(step), lambda commit: self.prepare(commit, batches))
+        self.run(step, lambda commit: self.prepare(commit, batches))
 
     def plan(self, step: Step) -> PartWriter | None:
         if self.choices.replace_where is not None or self.context.key:
@@ -339,7 +342,7 @@ class DeltaWriter(StoreWriter):
             commit.changes = staging.stage_changes(commit.layout, batches)
 
     def apply(self, upserts: pyarrow.Table, deletions: pyarrow.Table, step: Step) -> None:
-        self.finish(*self.begin(step), lambda commit: self.merge(commit, upserts, deletions))
+        self.run(step, lambda commit: self.merge(commit, upserts, deletions))
 
     def merge(self, commit: Transaction, upserts: pyarrow.Table, deletions: pyarrow.Table) -> None:
         merge = KeyedMerge(commit.layout, self.rules(commit.layout), self.context.key, upserts, deletions)
