@@ -4,7 +4,9 @@ The processes of one job stand for the workers. They share this machine's cores,
 The run fails if the files that they write have other rows than those of one process.
 """
 import contextlib
+import os
 import shutil
+import signal
 import statistics
 import subprocess
 import sys
@@ -70,7 +72,10 @@ def job(node: Node, processes: int, records: int) -> Iterator[Callable[[str], Co
     with BareJob(MILLRACE, node.server, node.work, PROGRAM, processes, ["--python", sys.executable, *flags],
                  name=f"job{processes}") as bare:
         with bare.start_driver(shared, str(records), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as driver:
-            yield measure
+            try:
+                yield measure
+            finally:
+                os.killpg(driver.pid, signal.SIGKILL)
 
 
 def rows_of(line: int, name: str, costs: dict[int, list[Cost]]) -> Iterator[Row]:

@@ -56,14 +56,19 @@ def aggregate(_: str) -> None:
 
 
 def words(_: str) -> None:
-    context, done = StreamingContext(spark.sparkContext, 1), threading.Event()
+    done = threading.Event()
 
     def report(counts: "RDD[tuple[str, int]]") -> None:
         if counts.values().sum() == NOTE_WORDS * records:
             done.set()
 
-    lines = KafkaUtils.createDirectStream(context, ["lines"], {"auto.offset.reset": "smallest"})
-    lines.flatMap(lambda line: line[1].split(" ")).map(lambda word: (word, 1)).reduceByKey(int.__add__).foreachRDD(report)
+    def create() -> StreamingContext:
+        new = StreamingContext(spark.sparkContext, 1)
+        lines = KafkaUtils.createDirectStream(new, ["lines"], {"auto.offset.reset": "smallest"})
+        lines.flatMap(lambda line: line[1].split(" ")).map(lambda word: (word, 1)).reduceByKey(int.__add__).foreachRDD(report)
+        return new
+
+    context = StreamingContext.getOrCreate(uuid.uuid4().hex, create)
     context.start()
     done.wait()
     context.stop(False)
