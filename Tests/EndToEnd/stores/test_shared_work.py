@@ -114,6 +114,7 @@ def check_texts(out, errors):
     assert not (out / "bad").exists() and not list(out.rglob(".millrace-*"))
 
 
+@pytest.mark.core
 def test_files_are_copied_in_order_and_no_row_passes_through_the_brokers(run_parts, directory):
     check_texts(directory / "data/out", run_parts("texts"))
 
