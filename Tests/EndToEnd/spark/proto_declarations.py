@@ -22,7 +22,7 @@ PACKAGES = {"Proto": "spark.connect", "GraphProto": "org.graphframes.connect.pro
 FOREIGN = {"Google.Status": "google.rpc.Status", "Google.ErrorInfo": "google.rpc.ErrorInfo",
            "Google.AnyMessage": "google.protobuf.Any", "ProtoMapEntry": "spark.connect.SQL.ArgsEntry"}
 # The files of Millrace's own messages, which the client's descriptors do not have.
-OWN = {"BoundFrames", "ModelUpdate", "PlanRecipe", "PlanTape", "QueryDefinition", "RelationSketch"}
+OWN = {"BoundFrames", "ModelUpdate", "PlanRecipe", "PlanTape", "QueryDefinition", "SplitFeed", "RelationSketch"}
 ACRONYMS = {"id": "ID", "ids": "IDs", **{word: word.upper() for word in "ddl df json ltz na ntz udf udtf url".split()}}
 KEYWORDS = {"extension", "func", "in", "operator", "struct", "try"}
 
