@@ -46,7 +46,7 @@ import Testing
 
     private func store(
         _ url: String = "s3://logs/in", endpoint: String? = "http://127.0.0.1:1",
-        retries: BucketRetries = BucketRetries(patience: .zero, firstPause: .zero)
+        retries: BucketRetries = BucketRetries(timeout: .zero, firstPause: .zero)
     ) throws -> S3Store {
         S3Store(
             try S3Address(url), AWSSettings(endpoint: endpoint), transport: script,

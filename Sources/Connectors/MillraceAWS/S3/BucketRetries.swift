@@ -4,27 +4,27 @@ internal import Synchronization
 /// Repeats a request to a bucket after throttling, a server error, a timeout or a broken transfer.
 package struct BucketRetries: Sendable {
     /// Outlasts a minute of trouble.
-    package static let usualPatience = Duration.seconds(90)
+    package static let defaultTimeout = Duration.seconds(90)
 
     private static let attemptsMin = 4
     private static let pauseMax = Duration.seconds(5)
     /// An endpoint that has never responded is more likely to be misspelled than down.
-    private static let patienceWithStrangers = Duration.seconds(1)
+    private static let unknownEndpointTimeout = Duration.seconds(1)
     /// The endpoints that have responded to this process; nil stands for all.
     private static let reached = Mutex<Set<String>?>([])
 
-    private let patience: Duration
+    private let timeout: Duration
     private let firstPause: Duration
     private let isStopping: @Sendable () -> Bool
 
     /// - Parameters:
-    ///   - patience: Is zero for a caller that repeats a failed step itself, and shows its cause.
+    ///   - timeout: Is zero for a caller that repeats a failed step itself, and shows its cause.
     ///   - isStopping: Ends the retries after a few, but not a request in progress.
     package init(
-        patience: Duration = usualPatience, firstPause: Duration = .milliseconds(200),
+        timeout: Duration = defaultTimeout, firstPause: Duration = .milliseconds(200),
         isStopping: @escaping @Sendable () -> Bool = { false }
     ) {
-        self.patience = patience
+        self.timeout = timeout
         self.firstPause = firstPause
         self.isStopping = isStopping
     }
@@ -52,10 +52,10 @@ package struct BucketRetries: Sendable {
                 Self.reached.withLock { _ = $0?.insert(endpoint) }
                 repeats =
                     response.status >= 400 && AWSFailure(response).isTransient
-                    && (attempts < Self.attemptsMin || .now < since + patience)
+                    && (attempts < Self.attemptsMin || .now < since + timeout)
             case .failure(let error):
                 let isKnown = Self.reached.withLock { $0?.contains(endpoint) ?? true }
-                let limit = isKnown ? patience : min(patience, Self.patienceWithStrangers)
+                let limit = isKnown ? timeout : min(timeout, Self.unknownEndpointTimeout)
                 repeats = (error as? ConnectorError)?.needsAction == false && .now < since + limit
             }
             guard repeats, try pause(after: attempts, context) else { return try result.get() }

@@ -15,7 +15,7 @@ extension FileLocation {
             return FileLocation(address.description, problem: aws.problem) { context in
                 let client = try AWSClient(aws, service: "s3", address: address, context: context)
                 let retries =
-                    context.runner.isContinuous ? BucketRetries(patience: .zero) : BucketRetries()
+                    context.runner.isContinuous ? BucketRetries(timeout: .zero) : BucketRetries()
                 return S3Store(address, aws, transport: client, context: context, retries: retries)
             }
         } catch {
