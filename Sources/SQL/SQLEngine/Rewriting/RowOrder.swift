@@ -10,6 +10,8 @@ package struct RowOrder {
     /// How much a reader depends on the order of a relation's rows.
     package enum Need: Comparable, Sendable {
         case none
+        /// As `rows`, but the rows that `dropDuplicates` keeps only stay in a sorted order.
+        case loose
         /// Rows of the input stay in its order.
         case rows
         /// Groups also come in the order of their first rows.
@@ -30,13 +32,19 @@ package struct RowOrder {
         let relations = graph.relations
         let sharesInput = relations.contains(where: graph.isShared)
         var ordered: Set<Relation> = []
+        var sorted: Set<Relation> = []
         for relation in relations where relation.keepsOrder(ofInputs: ordered) {
             ordered.insert(relation)
+            if relation.isSort || relation.inputs.contains(where: sorted.contains) {
+                sorted.insert(relation)
+            }
         }
         var needs = Dictionary(roots.map { ($0, result) }) { first, _ in first }
         for relation in relations.reversed() {
+            let wanted = needs[relation] ?? .none
             let (isSerial, need) = relation.placement(
-                for: needs[relation] ?? .none, isOrdered: ordered.contains(relation),
+                for: wanted == .loose && sorted.contains(relation) ? .rows : wanted,
+                isOrdered: ordered.contains(relation),
                 sharesInput: sharesInput)
             highestNeed = max(highestNeed, need)
             if isSerial { serial.insert(relation) }
@@ -46,6 +54,10 @@ package struct RowOrder {
 }
 
 extension Relation {
+    fileprivate var isSort: Bool {
+        if case .sort(let order, _, _) = kind { !order.isEmpty } else { false }
+    }
+
     /// Whether the rows can have an order that users rely on.
     fileprivate func keepsOrder(ofInputs ordered: Set<Relation>) -> Bool {
         switch kind {
@@ -86,6 +98,8 @@ extension Relation {
         case .join:
             // If both sides come from one scan, the size of a round decides how they alternate.
             return need >= .all ? (true, sharesInput ? .oneLane : .all) : (false, .none)
+        // The order of the input decides only the ties of a window's own order.
+        case .over(let spec) where !spec.order.isEmpty: return keyed(from: .all, reads: .loose)
         default: return keyed(from: .all, reads: .rows)
         }
     }
