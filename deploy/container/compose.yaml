@@ -125,6 +125,8 @@ services:
       - --override=millrace.ssl.ca.file=/keys/ca.crt
       - --override=millrace.worker.name=worker
       - --override=millrace.worker.pool.key.file=/keys/pool.key
+    # Only for further workers in this network.
+    expose: ["9647"]
     volumes: ["worker:/var/lib/millrace-worker", "worker-keys:/keys:ro", "job-secrets:/etc/millrace/secrets"]
 
   registry:

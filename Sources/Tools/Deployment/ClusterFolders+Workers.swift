@@ -48,7 +48,7 @@ extension ClusterFolders {
 
             Workers run stream processing jobs. A worker's file "address" is where SSH connects.
             Keep each worker's pool.key secret: it encrypts the data that the processes of a
-            PySpark job send to each other.
+            PySpark job send to each other. Open TCP port 9647 between the workers for that data.
 
             Store a job's secrets here as secrets/JOB/NAME. List the directories to which jobs may
             write in a file named writable-paths. millrace cluster deploy installs both.

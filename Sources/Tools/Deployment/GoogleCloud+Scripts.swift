@@ -232,6 +232,8 @@ extension GoogleCloud {
                 --source-ranges="$subnet" --target-tags="$prefix-node"
             firewall metrics --allow=tcp:9644,tcp:9645 \
                 --source-ranges="$subnet" --target-tags="$prefix-node,$prefix-worker"
+            firewall workers --allow=tcp:9647 \
+                --source-tags="$prefix-worker" --target-tags="$prefix-worker"
             firewall web --allow=tcp:8081,tcp:9646 \
                 --source-ranges="$subnet" --target-tags="$prefix-node"
             # Identity-Aware Proxy connects from this range.

@@ -61,6 +61,19 @@ def test_each_fault_of_a_host_is_named(survey):
 
 
 @pytest.mark.core
+def test_workers_that_cannot_reach_each_other_stop_the_deployment(survey, millrace, directory, run):
+    run(millrace, "cluster", "add", "--dir", directory / "cluster", "--worker=v=b")
+    addresses = {"b": {"source": "02004D0A", "probed": "yes"},
+                 "c": {"source": "000000FD000000000000000003000000", "probed": "yes"}}
+    assert survey(**addresses)[0] == 0
+
+    for host, worker, other, address in [("c", "w", "v", "10.77.0.2:9647"), ("b", "v", "w", "fd00::3:9647")]:
+        code, report = survey(**{**addresses, host: {**addresses[host], "blocked": address}})
+        [found] = [each for each in report["checks"] if each["check"] == "workers" and each["status"] != "pass"]
+        assert (code, report["plan"], found["host"]) == (1, [], worker) and f"worker {other} at {address}" in found["message"]
+
+
+@pytest.mark.core
 def test_cluster_is_created_only_if_no_node_has_data(survey):
     def first_action(**changes):
         return survey(**changes)[1]["plan"][0]["action"]

@@ -1,11 +1,10 @@
 # shellcheck shell=sh
 # Reports facts about a host, and changes nothing. The standard input is the start of the package.
 #   NAME UNIT SETTINGS-FILE DATA-DIRECTORY deb|tar|none [resolve=NAME]... [connect=HOST:PORT]...
-#     [secrets=DIRECTORY] [writable=DIRECTORY]...
+#     [source=HOST]... [secrets=DIRECTORY] [writable=DIRECTORY]...
 name=$1 unit=$2 settings=$3 data=$4 format=$5
 shift 5
 state=/var/lib/millrace-deploy
-fact() { printf 'millrace-fact %s %s\n' "$1" "$(printf %s "${2-yes}" | tr '\n' ' ')"; }
 setting() { tr -d '\r' <"$1" | sed -n "s/^ *$2[ =:][ =:]*//p" | tail -n 1; }
 free_kib() { df -Pk -- "$1" | sed -n '2s/^[^ ]* *[0-9]* *[0-9]* *\([0-9]*\).*/\1/p'; }
 
@@ -118,13 +117,13 @@ data_facts() {
     fi
 }
 
-# A refused connection shows that no firewall is in the way.
-probe() {
+# The address from which the host reaches another, in the notation of /proc. It sends nothing.
+source_address() {
     # shellcheck disable=SC2016 # bash expands the arguments
-    error=$(timeout 4 bash -c ': <>"/dev/tcp/$0/$1"' "${1%:*}" "${1##*:}" 2>&1)
-    case $?:$error in
-    124:* | *'No route to host'* | *'Network is unreachable'*) fact blocked "$1" ;;
-    esac
+    bash -c 'exec 3<>"/dev/udp/$0/9" && inode=$(stat -L -c %i /proc/$$/fd/3) &&
+        cat /proc/net/udp /proc/net/udp6 | while read -r _ own _ _ _ _ _ _ _ found _; do
+            [ "$found" != "$inode" ] || echo "${own%:*}"
+        done' "$1"
 }
 
 fact first-time "$(date +%s.%N)"
@@ -140,6 +139,7 @@ fact first-time "$(date +%s.%N)"
         resolve=*) fact resolved "${word#*=} $(getent ahosts "${word#*=}" | sed -n '1s/ .*//p')" ;;
         secrets=*) job_facts "${word#*=}" ;;
         writable=*) writable_facts "${word#*=}" ;;
+        source=*) fact source "$(source_address "${word#*=}")" ;;
         connect=*) probe "${word#*=}" & ;;
         esac
     done

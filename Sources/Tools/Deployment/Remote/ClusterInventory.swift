@@ -21,6 +21,9 @@ package struct ClusterInventory: Sendable {
         let settings: NodeSettings?
         /// The ports on which its service listens.
         let ports: [UInt16]
+        /// Where a worker accepts the job processes of others. Without a host, it is its address
+        /// towards the brokers.
+        var peerAddress: (host: String?, port: UInt16)?
 
         /// The systemd unit.
         package var unit: String { nodeID == nil ? "millrace-worker" : "millrace" }
@@ -77,14 +80,29 @@ package struct ClusterInventory: Sendable {
             let folder = "\(found.directory)/\(name)"
             let listed = Self.listedAddress(of: name, in: found.directory)
             let http = file["millrace.http.listener"]?.split(separator: ":").last ?? "9645"
+            let peers = Self.peerAddress(in: file)
             workers.append(
                 Host(
                     name: name, nodeID: nil, workerName: file["millrace.worker.name"] ?? name,
                     address: try Self.address(in: folder, default: listed), directory: folder,
-                    settings: nil, ports: UInt16(http).map { [$0] } ?? []))
+                    settings: nil, ports: [UInt16(http), peers?.port].compactMap(\.self),
+                    peerAddress: peers))
         }
         self.nodes = nodes
         self.workers = workers
+    }
+
+    /// Nil if the worker takes any free port.
+    private static func peerAddress(in file: PropertiesFile) -> (host: String?, port: UInt16)? {
+        let listener = file["millrace.worker.listener"].flatMap { $0.isEmpty ? nil : $0 } ?? ":9647"
+        guard let colon = listener.lastIndex(of: ":"),
+            let port = UInt16(listener[colon...].dropFirst()), port > 0
+        else { return nil }
+        let hosts = [
+            file["millrace.worker.advertised.host"] ?? "",
+            String(listener[..<colon].filter { !"[]".contains($0) }),
+        ]
+        return (hosts.first { !$0.isEmpty && IPAddress($0)?.isAny != true }, port)
     }
 
     package var hosts: [Host] { nodes + workers }

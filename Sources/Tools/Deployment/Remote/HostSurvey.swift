@@ -47,6 +47,7 @@ package struct HostSurvey {
             }
         }
         guard observed.count == hosts.count else { return }
+        findings += WorkerReach.check(observed.map { ($0.0, $0.2) }, over: deployment.shell)
         let plan = DeployPlan(deployment.cluster, observed)
         findings += plan.findings
         if !findings.contains(where: { $0.status == .failure }) { self.plan = plan }
@@ -67,6 +68,7 @@ package struct HostSurvey {
                 deployment.package?.format.rawValue ?? "none",
             ] + names.sorted().map { "resolve=\($0)" }
             + peers.map { "connect=\($0.host):\($0.port)" }
+        if host.nodeID == nil { arguments += peers.map { "source=\($0.host)" } }
         if let resources {
             arguments.append("secrets=\(resources.secretsDirectory)")
             arguments += resources.writablePaths.map { "writable=\($0)" }
