@@ -90,6 +90,7 @@ let targets: [Target] = [
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized, .directMetadata),
     library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .python),
     library("SQL/SQLConnectors", "@client MillraceHTTP @schemas MillraceStreams MillraceConnectors MillracePostgres MillraceSQLite MillraceAWS MillraceIceberg @sql SQLPython"),
+    library("Streams/PeerSockets", "CMillrace CMillraceTLS MillraceNet"),
     library("Streams/LaneHost", "MillraceNet @lanes MillraceGraph SQLValues"),
     library("SQL/QueryHost", "CMillrace @client @lanes LaneHost MillraceGraph MillraceRocksDB @sql SQLPython SQLConnectors"),
     library("SQL/SQLRuntime", "CMillrace @client @lanes LaneHost Millrace MillraceGraph @sql SQLPython SQLConnectors QueryHost"),
@@ -97,7 +98,7 @@ let targets: [Target] = [
     // Spark Connect
     library("Spark/SparkWire", "CMillrace CMillraceHTTP2 MillraceSchemas SQLValues", .directMetadata),
     library("Spark/SparkPlans", "MillraceStreams @sql SparkWire", .unoptimized, .directMetadata),
-    library("Spark/SparkRuntime", "CMillrace CMillraceTLS @client @lanes LaneHost MillraceGraph MillraceConnectors @sql SQLConnectors SQLPython QueryHost SparkWire SparkPlans", .testable, .directMetadata),
+    library("Spark/SparkRuntime", "CMillrace CMillraceTLS @client @lanes LaneHost PeerSockets MillraceGraph MillraceConnectors @sql SQLConnectors SQLPython QueryHost SparkWire SparkPlans", .testable, .directMetadata),
     library("Spark/SparkConnectors", "CMillrace CMillraceTLS @client @lanes LaneHost MillraceConnectors MillracePostgres MillraceSQLite MillraceAWS MillraceIceberg MillraceSchemas @sql SQLConnectors SQLPython QueryHost @spark", .directMetadata),
     library("Spark/SparkKernels", "CMillraceLBFGS MillraceKernels MillraceStreams MillraceML SQLValues SQLEngine", .uncheckedExclusivity),
     library("Spark/SparkML", "MillraceStreams @sql @spark SparkConnectors SparkKernels", .assets, .unoptimized),
@@ -109,7 +110,7 @@ let targets: [Target] = [
     program("Registry/RegistryServer", named: "millrace-registry", "@client MillraceHTTP MillraceFormats RegistryCore"),
 
     // Workers and tools
-    library("Streams/Workers", "CMillrace @client @lanes MillraceConfig MillraceHTTP Settings", .unoptimized),
+    library("Streams/Workers", "CMillrace @client @lanes MillraceConfig MillraceHTTP PeerSockets Settings", .unoptimized),
     library("Tools/Deployment", "CMillrace MillraceProtocol MillraceAuth MillraceNet Storage Metadata Settings Server", .assets, .unoptimized),
     library("Tools/OperationsCore", "@client MillraceConfig MillraceSchemaClient MillraceStreams"),
     library("Tools/Operations", "@client @lanes MillraceSchemaClient Workers OperationsCore", .unoptimized),

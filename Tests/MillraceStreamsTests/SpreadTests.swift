@@ -19,16 +19,26 @@ private struct Processes {
     }
 
     mutating func add(_ id: RunID, isDriver: Bool, python: String = "3.12") {
-        var heartbeat = ProcessHeartbeat(
+        let heartbeat = ProcessHeartbeat(
             isDriver: isDriver, worker: "w\(id)", name: "p\(id)",
             build: ProcessHeartbeat.Build(millrace: "1", python: python, bundle: "b"))
-        heartbeat.partition = Int32(id)
+        let others = all.keys.sorted()
         all[id] = ExchangeEndpoint(ProcessRoster(id: id, heartbeat))
+        for other in others {
+            connect(id, to: other)
+            connect(other, to: id)
+        }
+    }
+
+    mutating func connect(_ sender: RunID, to receiver: RunID) {
+        let number = all[sender]?.nextConnection ?? 0
+        all[sender]?.didConnect(number, to: receiver)
+        #expect(all[receiver]?.accept(number, from: sender) == true)
     }
 
     mutating func open(in driver: RunID) {
         attempt = all[driver]?.open(with: [2]) ?? attempt
-        receive(.prepare, in: send())
+        all[2]?.deliver(ExchangeMessage(.prepare, EmptyBody()), of: attempt, from: driver)
     }
 
     /// Lets some processes send a heartbeat, which all read.
@@ -40,17 +50,7 @@ private struct Processes {
 
     mutating func publish(_ record: (ExchangeEndpoint.Envelope, ProcessHeartbeat)?) {
         guard let (envelope, heartbeat) = record else { return }
-        for id in all.keys.sorted() where all[id]?.admit(envelope) == true {
-            all[id]?.note(heartbeat, from: envelope.sender)
-        }
-    }
-
-    /// Numbers a record from the attempt's driver to the executor.
-    mutating func send() -> ExchangeEndpoint.Envelope? { all[attempt.driver]?.envelope(to: 2) }
-
-    mutating func receive(_ kind: ExchangeMessage.Kind, in envelope: ExchangeEndpoint.Envelope?) {
-        guard let envelope, all[2]?.admit(envelope) == true else { return }
-        all[2]?.deliver(ExchangeMessage(kind, EmptyBody()), of: attempt, from: envelope.sender)
+        for id in all.keys.sorted() { all[id]?.note(heartbeat, in: envelope) }
     }
 
     /// Why the attempt has ended in a process.
@@ -109,33 +109,42 @@ private struct Processes {
         #expect(job.all[1]?.roster.refusals.map(\.worker) == ["w3"])
     }
 
-    @Test func replayedRecordIsDroppedAndCounted() {
+    @Test func replayedHeartbeatIsDroppedAndCounted() {
         var job = Processes()
-        let envelope = job.send()
-        for _ in 0..<2 { job.receive(.begin, in: envelope) }
-        let attempt = job.attempt
-        let kinds = (0..<3).map { _ in job.all[2]?.take(of: attempt, from: 1)?.kind }
-        #expect(kinds == [.prepare, .begin, nil] && job.loss(in: 2) == nil)
-        job.tick([2])
-        #expect(job.all[1]?.roster.droppedCount == 1)
+        let record = job.all[2]?.makeHeartbeat(isTick: true)
+        for _ in 0..<2 { job.publish(record) }
+        #expect(job.all[1]?.roster.droppedCount == 1 && job.loss(in: 1) == nil)
     }
 
-    @Test func gapEndsTheAttemptInBothProcesses() {
+    @Test func lostConnectionEndsTheAttemptInBothProcesses() {
         var job = Processes()
-        _ = job.send()
-        job.receive(.round, in: job.send())
-        #expect(job.loss(in: 2) == "a message from worker w1 was lost or damaged")
+        job.all[1]?.didFail(to: 2, "timed out")
+        #expect(job.loss(in: 1) == "the connection to worker w2 was lost (timed out)")
+        #expect(job.loss(in: 2) == nil && job.all[1]?.roster.executors == [])
+
+        job.connect(1, to: 2)
+        #expect(job.loss(in: 2) == "the connection from worker w1 was lost (it was replaced)")
+        #expect(job.all[2]?.isOpen(1, from: 1) == false)
+        #expect(job.all[2]?.accept(1, from: 1) == false)
         job.tick([2])
-        #expect(job.loss(in: 1) == "the process on worker w2 has missed messages")
+        #expect(job.all[1]?.roster.executors.map(\.id) == [2])
     }
 
-    @Test func lostLastRecordIsDetectedFromTheHeartbeats() {
+    @Test func executorThatOthersCannotReachIsLeftOutAndNamed() {
         var job = Processes()
-        _ = job.send()
-        job.tick([1, 2], times: ExchangeEndpoint.recordTimeoutTicks)
-        #expect(job.loss(in: 2) == nil)
-        job.tick([1, 2], times: 3)
-        #expect(job.loss(in: 2) != nil && job.loss(in: 1) != nil)
+        for id in [3, 4] as [RunID] { job.add(id, isDriver: false) }
+        job.tick([1, 2, 3, 4], times: 2)
+        #expect(job.all[1]?.roster.executors.map(\.id) == [2, 3, 4])
+
+        for id in [3, 4] as [RunID] { job.all[id]?.didFail(to: 2, "timed out") }
+        job.tick([1, 2, 3, 4], times: ProcessRoster.timeoutTicks)
+        #expect(job.all[1]?.roster.executors.map(\.id) == [3, 4])
+        #expect(job.all[1]?.roster.blocked.isEmpty == true)
+        job.tick([1, 2, 3, 4], times: 4)
+        let pairs = job.all[1]?.roster.blocked.map {
+            "\($0.from.worker) \($0.to.worker) \($0.cause)"
+        }
+        #expect(pairs == ["w3 w2 timed out", "w4 w2 timed out"])
     }
 
     // MARK: Layouts

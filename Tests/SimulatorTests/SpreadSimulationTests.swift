@@ -25,6 +25,7 @@ import Testing
         let runs = try (0..<2).map { _ in try run(19, nodes: 1, seconds: 30) }
         #expect(runs[0].hash == runs[1].hash && runs[0].triggers == runs[1].triggers)
         let counts = try #require(runs[0].triggers)
+        #expect(counts.executorFiles > 0, "\(counts)")
         #expect(runs[0].violation == nil, "\(runs[0])")
         #expect(counts.attempts > 1 && counts.continuedCopies > 0, "\(counts)")
     }
@@ -34,6 +35,7 @@ import Testing
         (.untaggedBlocks, 11), (.reuseEpoch, 4), (.keepLanes, 4), (.skipAcknowledgement, 4),
         (.skipPlan, 13), (.planEarly, 2), (.replaceFiles, 13), (.storeEarly, 4),
         (.ownersByWorker, 2), (.twoWriters, 3), (.skipChanges, 4), (.renewExpiredID, 12),
+        (.resumeConnection, 5), (.skipStored, 13), (.executorPublishes, 13),
     ]
 
     private func rules(for bug: TriggerBug) -> [String] {
@@ -43,10 +45,11 @@ import Testing
         ]
         switch bug {
         case .skipPlan, .planEarly: return [wrongRows[0]]
-        case .replaceFiles:
+        case .replaceFiles, .skipStored, .executorPublishes:
             return ["visible files keep their rows", "visible files have the rows of each trigger"]
         case .renewExpiredID: return TriggerSimulationTests.rulesOfOwnership
         case .ownersByWorker: return ["a query processes all its input"]
+        case .resumeConnection: return wrongRows + ["a query processes all its input"]
         // A broker rejects the second writer's batch, unless both have as many records.
         case .twoWriters:
             return wrongRows + [

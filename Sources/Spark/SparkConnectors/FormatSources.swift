@@ -80,6 +80,7 @@ package struct FormatSources: TableSources {
         let description = try WriteDescription.read(content)
         if let files = description.files { return try HiddenFiles(files, context) }
         if let store = description.store { return try StoreWrite(store, context) }
+        if let table = description.iceberg { return try IcebergWrite(table, context) }
         throw SparkError(.runtime, "internal error: a write has no destination")
     }
 }
@@ -88,4 +89,5 @@ package struct FormatSources: TableSources {
 struct WriteDescription: StatusRecord {
     var files: HiddenFiles.Description?
     var store: StoreWrite.Description?
+    var iceberg: IcebergWrite.Description?
 }

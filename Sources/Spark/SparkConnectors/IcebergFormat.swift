@@ -5,6 +5,7 @@ internal import MillraceStreams
 internal import SQLConnectors
 internal import SQLEngine
 package import SQLLanguage
+internal import SparkPlans
 internal import SparkRuntime
 package import SparkWire
 
@@ -15,7 +16,10 @@ package struct IcebergFormat: SinkFormat {
     let destination: SinkDestination?
     var writesEmptyBatches: Bool { replacesRows }
     var interval: Duration? { SinkInterval.iceberg }
+    /// A key needs the index of the table's rows, which only the driver has.
+    let isShared: Bool
     private let replacesRows: Bool
+    private let schema: [SparkField]
     private let table: IcebergSink
     private let context: ConnectorContext
     private let access: StoreAccess
@@ -74,6 +78,10 @@ package struct IcebergFormat: SinkFormat {
             }, warn: session.warn)
         let applied = place.supportedSettings(warn: session.warn)
         access = StoreAccess(options: options, catalog: applied, in: session)
+        self.schema = schema
+        isShared =
+            key.isEmpty && !replacesRows
+            && place.directory.map(access.sharedPaths.contains) != false
         description = "IcebergSink[\(place.database).\(place.table)]"
     }
 
@@ -87,6 +95,27 @@ package struct IcebergFormat: SinkFormat {
     func makeEncoder() -> RecordOfRow {
         let encoder = SinkRowEncoder(fields, for: .parquet)
         return { (nil, encoder.record(of: $0.row)) }
+    }
+
+    func plan(
+        with writer: any SinkWriter, _ partition: OutboxPartition, from: Int64, to: Int64
+    ) throws -> (any CommittedWrite)? {
+        guard let writer = writer as? QueryWriter else { return nil }
+        let batch = SinkBatch(partition: partition, from: from, to: to) { _ in }
+        let (part, directory) = try writer.base.plan(batch)
+        guard access.sharedPaths.contains(path: directory) else { return nil }
+
+        let given = IcebergWrite.Description(
+            part: part, schema: SparkField(struct: schema).dataType,
+            access: try access.description())
+        return IcebergWrite(
+            given: given, access: access, warn: { [context] in context.warn($0) },
+            isStopping: writer.isStopping
+        ) { results in
+            guard try writer.base.commit(batch, parts: results) else {
+                throw SharedPaths.notShared(try FileAddress(directory))
+            }
+        }
     }
 
     /// Opens the table's files with the session's credentials.
@@ -103,21 +132,23 @@ package struct IcebergFormat: SinkFormat {
                 try access.store(
                     at: FileAddress($0), warn: context.warn, isStopping: run.isCancelled)
             }
-            return QueryWriter(writer, of: format, nextBatchID: run.numbering.next)
+            return QueryWriter(writer, of: format, run)
         }
     }
 
     /// Adds the output mode `complete`, and a warning after a rollback. The latter also covers
     /// a checkpoint that has no `WrittenBatches` yet.
     private final class QueryWriter: SinkWriter {
-        private let base: IcebergWriter
+        let base: IcebergWriter
+        let isStopping: @Sendable () -> Bool
         private let format: IcebergFormat
         private let nextBatchID: Int64
 
-        init(_ base: IcebergWriter, of format: IcebergFormat, nextBatchID: Int64) {
+        init(_ base: IcebergWriter, of format: IcebergFormat, _ run: SinkContext) {
             self.base = base
             self.format = format
-            self.nextBatchID = nextBatchID
+            nextBatchID = run.numbering.next
+            isStopping = run.isCancelled
         }
 
         func position(of partition: OutboxPartition) throws -> Int64? {

@@ -3,7 +3,10 @@ internal import MillraceBase
 internal import MillraceStreamCore
 internal import QueryHost
 internal import SQLPython
+internal import SQLValues
 internal import SparkConnectors
+internal import SparkKernels
+internal import SparkML
 internal import SparkPlans
 internal import SparkRuntime
 
@@ -14,7 +17,7 @@ extension SparkMode {
     static func processes(
         _ role: JobProcesses.Role, _ options: ServerOptions, bundle: String, version: String
     ) -> JobProcesses? {
-        guard role.key != nil else {
+        guard role.hasKey else {
             Console.warn(
                 "the job runs in one process, because this worker has no pool key; `millrace job "
                     + "describe` names the command that adds it")
@@ -52,7 +55,9 @@ extension SparkMode {
         let server = prepareProcess(options, config)
         let session = SessionData(id: "", server: server, config: config)
         let service = ExecutorService(processes, python: session.pool, in: server.queries) {
-            recipe, modules in
+            task, team in
+            try SharedFit.follow(task, in: team) { TrainingLimits(session.settings.resources, $0) }
+        } replay: { recipe, modules in
             try session.artifacts.add(modules: modules)
             return try PlanReplay(recipe, in: session) { recorded in
                 let config = SessionConfig(recorded: recorded)

@@ -55,8 +55,7 @@ package struct TopicPolicy: Sendable {
             ], initial: [])
     }
 
-    /// The processes of a PySpark job delete the records that they have read. Retention removes
-    /// those for a process that has ended.
+    /// The heartbeats of a PySpark job's processes.
     package static func exchange(_ topic: String) -> TopicPolicy {
         TopicPolicy(
             topic: topic, required: [("cleanup.policy", "delete")],

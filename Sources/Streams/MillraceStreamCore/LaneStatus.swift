@@ -82,6 +82,8 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
         package var processes: Int?
         /// The forged, replayed or damaged records that its processes have dropped.
         package var droppedExchangeRecords: Int?
+        /// The bytes that the job's live processes have sent to each other.
+        package var exchangedBytes: Int?
         /// The triggers that ran again because a process was lost.
         package var repeatedTriggers: Int?
         /// The workers of its standby processes.
@@ -105,6 +107,9 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
             (self.name, self.checkpoint, self.submitted) = (name, checkpoint, submitted)
         }
     }
+
+    /// Starts the line in which a driver names the step that holds its job back.
+    package static let bottleneckPrefix = "more workers cannot speed up the job's slowest step: "
 
     package var lane: Int32
     /// Where it runs: host and process.

@@ -2,6 +2,7 @@ internal import CMillrace
 internal import Glibc
 internal import MillraceBase
 internal import MillraceNet
+internal import PeerSockets
 internal import Synchronization
 
 /// How a job's program is started.
@@ -20,8 +21,9 @@ struct ChildPlan: Sendable {
     var processors: Int
     /// Of the worker's processors, the first that it may use.
     var firstProcessor: Int
-    /// The job's key. The program reads it from the pipe that `MILLRACE_JOB_KEY_FD` names.
-    var key: [UInt8]?
+    /// The job's key, and the port at which its other processes connect. The program gets both
+    /// from the socket that `MILLRACE_JOB_KEY_FD` names.
+    var peers: (key: [UInt8], router: PeerRouter)?
 }
 
 /// A user of this machine.
@@ -83,14 +85,30 @@ final class ChildProcess: Sendable {
     }
 
     private func run(_ plan: ChildPlan, _ lines: ([UInt8]) -> Void) -> ProcessExit {
+        var plan = plan
+        let handover: (descriptor: Int32, route: UInt64)?
+        do { handover = try plan.peers.map { try $0.router.add(key: $0.key) } } catch {
+            return .notStarted("cannot pass the job's key: \(error)")
+        }
+        defer { if let handover { plan.peers?.router.remove(handover.route) } }
+        plan.environment["MILLRACE_JOB_KEY_FD"] = handover.map { "\($0.descriptor)" }
+        return run(plan, closing: handover?.descriptor, lines)
+    }
+
+    /// - Parameter inherited: A descriptor that only the program keeps.
+    private func run(_ plan: ChildPlan, closing inherited: Int32?, _ lines: ([UInt8]) -> Void)
+        -> ProcessExit
+    {
         // No program gets them: each is started without all that this process has open.
         var ends: [Int32] = [-1, -1]
         guard pipe(&ends) == 0 else {
+            defer { if let inherited { close(inherited) } }
             return .notStarted("cannot create a pipe: \(errorText(errno))")
         }
         defer { close(ends[0]) }
         let started = Self.start(plan, output: ends[1])
         close(ends[1])
+        if let inherited { close(inherited) }
         let id: Int32
         switch started {
         case .success(let process): id = process
@@ -121,14 +139,6 @@ final class ChildProcess: Sendable {
     private static func start(_ plan: ChildPlan, output: Int32) -> Result<Int32, PoolError> {
         var plan = plan
         plan.environment["MILLRACE_MEMORY_MAX_BYTES"] = plan.memory.map { "\($0.limit)" }
-        let keyPipe = plan.key.map(filledPipe)
-        if let keyPipe {
-            guard keyPipe >= 0 else {
-                return .failure(PoolError("cannot pass the job's key: \(errorText(errno))"))
-            }
-            plan.environment["MILLRACE_JOB_KEY_FD"] = "\(keyPipe)"
-        }
-        defer { if let keyPipe { close(keyPipe) } }
         var words: [UnsafeMutablePointer<CChar>?] = ([plan.program] + plan.arguments)
             .map { strdup($0) }
         var variables: [UnsafeMutablePointer<CChar>?] = plan.environment
@@ -161,16 +171,6 @@ final class ChildProcess: Sendable {
         guard process < 0 else { return .success(process) }
         let call = step.map { String(cString: $0) } ?? ""
         return .failure(PoolError("\(call): \(errorText(error))"))
-    }
-
-    /// Returns the reading end of a pipe that holds the bytes and has no writer, or −1.
-    private static func filledPipe(_ bytes: [UInt8]) -> Int32 {
-        var ends: [Int32] = [-1, -1]
-        guard pipe(&ends) == 0 else { return -1 }
-        defer { for end in ends { close(end) } }
-        guard write(ends[1], bytes, bytes.count) == bytes.count else { return -1 }
-        // Starting the program overwrites the descriptors below 4.
-        return fcntl(ends[0], F_DUPFD_CLOEXEC, 4)
     }
 
     /// Hands on what comes until the program has ended; what others still write then is nobody's.

@@ -2,6 +2,7 @@ internal import MillraceBase
 internal import MillraceClient
 internal import MillraceConfig
 internal import MillraceNet
+internal import PeerSockets
 
 /// A process that the worker has started.
 struct LaunchedProcess {
@@ -48,7 +49,8 @@ struct JobLauncher {
     let jobLogin: JobLogin?
     /// Nil if jobs run as the worker's user.
     let users: JobUsers?
-    let poolKey: PoolKey?
+    /// Nil without a pool key.
+    let port: WorkerPort?
     let memory: MemoryWatch?
     let executables: ExecutableFolder
     let states: StateDirectories
@@ -175,7 +177,7 @@ struct JobLauncher {
     private func addRole(to plan: inout ChildPlan, of record: JobRecord, isExecutor: Bool) {
         plan.environment["MILLRACE_JOB_PROCESSES"] = "\(record.processes)"
         plan.environment["MILLRACE_JOB_ROLE"] = isExecutor ? "executor" : "driver"
-        plan.key = poolKey?.key(ofJob: record.name)
+        plan.peers = port.map { ($0.poolKey.key(ofJob: record.name), $0.router) }
     }
 
     /// What the exit of a process means for its job.

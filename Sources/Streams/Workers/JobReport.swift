@@ -25,6 +25,8 @@ package struct JobReport: Codable, Equatable, Sendable {
     package var isLogStored: Bool?
     /// Set if a job of an earlier release writes to a directory that the worker deletes.
     package var outputWarning: String?
+    /// The step that has held back a PySpark job with several processes.
+    package var bottleneck: String?
 
     /// The worker's name as its settings have it.
     package var workerName: String { String(worker.prefix { $0 != "@" }) }
@@ -86,7 +88,7 @@ struct JobReports {
                 written: tail.count, time: time.rawValue,
                 changedAt: isOther ? time.rawValue : last?.changedAt, crashedAt: crashedAt,
                 isLogStored: tail.isStored,
-                outputWarning: tail.outputWarning)
+                outputWarning: tail.outputWarning, bottleneck: tail.bottleneck)
             told[job] = Told(
                 state: state, submitted: submitted, tail: tail, time: now,
                 changedAt: report.changedAt, crashedAt: crashedAt)

@@ -55,7 +55,7 @@ struct RunningWorker {
     private var sticky: Set<Int> = []
 
     init(
-        _ settings: WorkerSettings, identity: String, user: JobUser?, poolKey: PoolKey?,
+        _ settings: WorkerSettings, identity: String, user: JobUser?, port: WorkerPort?,
         memory: MemoryWatch?, client: ClientSettings, admin: Admin, pages: WorkerPages,
         lanes: LaneMetrics, log: Log, post: @escaping @Sendable (WorkerProcess.Event) -> Void
     ) {
@@ -67,7 +67,7 @@ struct RunningWorker {
         launcher = JobLauncher(
             settings: settings, client: client, jobLogin: jobLogin,
             users: user.map { JobUsers(account: $0, directory: settings.directory) },
-            poolKey: poolKey, memory: memory, executables: executables,
+            port: port, memory: memory, executables: executables,
             states: StateDirectories(path: "\(settings.directory)/state"),
             environments: PythonEnvironments(path: "\(settings.directory)/environments"), log: log,
             post: post)
@@ -120,6 +120,7 @@ struct RunningWorker {
             removeUnusedFiles()
             return await step(.job(job, record.map { entry(job, $0) }))
         case .member(.changed(let isFirst)):
+            launcher.port?.checkSoon()
             if isFirst, cleanAt == nil { copySharedPieces() }
             cleanAt = isFirst ? cleanAt ?? SystemClock.instant() + settings.cleaningInterval : nil
             askForWorkers()
@@ -394,7 +395,7 @@ struct RunningWorker {
             guard !record.isAbandoned(at: SystemClock.milliseconds()) else {
                 throw PoolError("the upgrade check is over a day old; check the hosts' clocks")
             }
-            if record.hasExecutors, record.mayRun(on: identity), launcher.poolKey == nil {
+            if record.hasExecutors, record.mayRun(on: identity), launcher.port == nil {
                 log.warn(
                     "this worker has no pool key, so it runs no executor of the job",
                     code: "worker.key", about: job,

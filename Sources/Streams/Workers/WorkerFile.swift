@@ -70,7 +70,7 @@ struct WorkerFile {
 
     private static func check(_ text: String, of key: String) throws(ConfigError) {
         if key == "millrace.worker.name" { try WorkerSettings.check(name: text) }
-        if key == "millrace.http.listener" { _ = try WorkerSettings.address(text) }
+        if key.hasSuffix(".listener") { _ = try WorkerSettings.address(text, of: key) }
         if key.hasSuffix(".file") || key.hasSuffix(".dir") {
             _ = try PathSyntax.check(text, key: key)
         }

@@ -110,11 +110,19 @@ package final class WorkerProcess: Sendable {
 
     /// Works until `stop`.
     package func run() async throws(PoolError) {
-        do throws(ClientError) {
+        do {
             let admin = try await Admin.open(client)
-            if await prepare(admin) { try await work(admin) }
+            if await prepare(admin) { try await work(admin, port: try await openPort(admin)) }
             await admin.close()
-        } catch { throw PoolError("\(error)") }
+        } catch { throw error as? PoolError ?? PoolError("\(error)") }
+    }
+
+    /// Only the processes of PySpark jobs connect to each other, and they need the pool key.
+    private func openPort(_ admin: Admin) async throws(PoolError) -> WorkerPort? {
+        guard let poolKey else { return nil }
+        let brokers = try? await admin.describeCluster().brokers.map(\.host)
+        return try WorkerPort(
+            settings, poolKey: poolKey, brokers: brokers ?? client.bootstrap.map(\.host), log: log)
     }
 
     /// Waits for the cluster.
@@ -182,7 +190,7 @@ package final class WorkerProcess: Sendable {
         }
     }
 
-    private func work(_ admin: Admin) async throws(ClientError) {
+    private func work(_ admin: Admin, port: WorkerPort?) async throws(ClientError) {
         let post = post
         let jobs = TopicWatch(topic: PoolTopics.jobs, client: client, log: log) {
             post.yield(.jobs($0))
@@ -196,15 +204,17 @@ package final class WorkerProcess: Sendable {
         }
         let probe = Task { await logDisconnections(admin) }
         let coordinatorProbe = Task { await logMissingCoordinator(admin) }
+        let portProbe = Task { await port?.checkOthers(as: identity, client, admin, log: log) }
         log.info(
             "worker started",
             [
                 "name": "\(identity)", "directory": "\(settings.directory)",
                 "jobs_run_as": "\(user == nil ? "the worker's own user" : "separate users")",
+                "port": "\(port?.address ?? "none")",
                 "cgroups": "\(memory?.usesCgroups == true)",
             ])
         var worker = RunningWorker(
-            settings, identity: identity, user: user, poolKey: poolKey, memory: memory,
+            settings, identity: identity, user: user, port: port, memory: memory,
             client: client, admin: admin, pages: pages, lanes: lanes, log: log,
             post: { post.yield($0) })
         try await worker.start()
@@ -214,6 +224,7 @@ package final class WorkerProcess: Sendable {
         ticker.cancel()
         probe.cancel()
         coordinatorProbe.cancel()
+        portProbe.cancel()
         watch.cancel()
         // Without brokers, the last reports would wait for the producer's delivery timeout.
         let close = worker.closing()

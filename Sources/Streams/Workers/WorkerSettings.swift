@@ -42,6 +42,10 @@ package struct WorkerSettings: Sendable {
     package var cleaningInterval: Duration
     /// nil: nowhere.
     package var http: NodeSettings.Address?
+    /// For the processes of other workers; nil for the default.
+    package var listener: NodeSettings.Address?
+    /// Where other workers connect, if that is not the host of `listener`.
+    package var advertisedHost: String?
     package var metricsTokenFile: String
     /// The value of `MILLRACE_UNVERIFIED_DATABASES` for all jobs.
     package var unverifiedDatabases: String?
@@ -102,7 +106,9 @@ package struct WorkerSettings: Sendable {
         memoryMax = number("millrace.worker.memory.max.bytes")
         processors = number("millrace.worker.processors")
         cleaningInterval = .milliseconds(number("millrace.worker.cleaning.interval.ms"))
-        http = try Self.address(text("millrace.http.listener"))
+        http = try Self.address(text("millrace.http.listener"), of: "millrace.http.listener")
+        listener = try Self.address(text(WorkerPort.setting), of: WorkerPort.setting)
+        advertisedHost = text("millrace.worker.advertised.host")
         metricsTokenFile = text("millrace.http.token.file") ?? ""
         unverifiedDatabases = text("millrace.worker.unverified.databases")
         logLevel = text("millrace.log.level").flatMap(LogLevel.init) ?? .info
@@ -232,12 +238,12 @@ package struct WorkerSettings: Sendable {
     }
 
     static func address(
-        _ text: String?
+        _ text: String?, of key: String
     ) throws(ConfigError) -> NodeSettings.Address? {
         guard let text else { return nil }
         guard let colon = text.lastIndex(of: ":"),
             let port = UInt16(text[text.index(after: colon)...])
-        else { throw ConfigError("millrace.http.listener: '\(text)' is not a valid host:port") }
+        else { throw ConfigError("\(key): '\(text)' is not a valid host:port") }
         let host = text[..<colon].filter { $0 != "[" && $0 != "]" }
         return NodeSettings.Address(host: host, port: port)
     }
@@ -293,6 +299,12 @@ package enum WorkerKeys {
         millrace.worker.pool.key.file|string||read-only|-|medium
           File with a random key of at least 32 characters that all workers share and that jobs
           cannot read. Without it, the worker runs no executor of a PySpark job.
+        millrace.worker.listener|string||read-only|-|medium
+          Address at which the processes of PySpark jobs connect to each other, as `host:port`.
+          Without a host, it is the address from which the worker reaches the brokers. The default
+          port is 9647, or a free one if that is in use.
+        millrace.worker.advertised.host|string||read-only|-|low
+          Host name or IP address at which other workers reach that port, if NAT changes it.
         millrace.gcp.service.account|boolean|false|read-only|-|medium
           Whether jobs without an HMAC key access `gs://` locations with the service account of
           this Google Cloud VM.

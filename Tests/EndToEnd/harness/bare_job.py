@@ -1,23 +1,30 @@
 """Starts the processes of a PySpark job as a worker does, so that the caller has the driver's input and output."""
+import functools
 import json
 import os
 import signal
 import subprocess
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
 from harness import ROOT
+from harness.worker_port import WorkerPort
 
 PYTHON = ROOT / ".venv/spark/bin/python"
 
 
 class BareJob:
-    """Leaving the `with` block kills the executors. `options` are flags of `job submit`, each followed by its value."""
+    """Leaving the `with` block kills the executors. `options` are flags of `job submit`, each followed by its value.
+
+    `tap` gets a worker's name and the bytes that arrive at its port, and returns what its process reads.
+    """
 
     def __init__(self, millrace: str | Path, bootstrap: str, directory: Path, program: Path, processes: int,
-                 options: Sequence[str | Path] = (), name: str = "app") -> None:
+                 options: Sequence[str | Path] = (), name: str = "app", tap: Callable[[str, bytes], bytes] | None = None) -> None:
+        self.tap = tap
+        self.ports: list[WorkerPort] = []
         self.millrace, self.shell, self.bootstrap = millrace, Path(millrace).with_name("millrace-sql"), bootstrap
         self.directory, self.processes, self.name, self.key = directory, processes, name, os.urandom(32)
         self.bundle = directory / f"{name}.bundle"
@@ -30,14 +37,15 @@ class BareJob:
 
     def __exit__(self, *_: object) -> None:
         self.stop_executors()
+        for port in self.ports:
+            port.close()
 
     def start_driver(self, *arguments: str | Path, **streams: Any) -> "subprocess.Popen[Any]":
         return self._start("driver", "w0", arguments, **streams)
 
     def _start(self, role: str, worker: str, arguments: Sequence[str | Path], **streams: Any) -> "subprocess.Popen[Any]":
-        key, writer = os.pipe()
-        os.write(writer, self.key)
-        os.close(writer)
+        self.ports.append(WorkerPort(self.key, self.tap and functools.partial(self.tap, worker)))
+        key = self.ports[-1].theirs.detach()
         variables = {**os.environ, "TZ": "UTC", "PYTHONUNBUFFERED": "1", "MILLRACE_BOOTSTRAP_SERVER": self.bootstrap,
                      "MILLRACE_WORKER": worker, "MILLRACE_STATE_DIR": str(self.directory / worker)}
         if self.processes > 1:

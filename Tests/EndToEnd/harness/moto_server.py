@@ -44,10 +44,12 @@ def one_at_a_time(application):
 class Moto:
     """The server runs in this process. Its data survives `stop` and `start`.
 
-    `wrap` takes the WSGI application and returns another, for tests that inspect requests or inject faults.
+    `wrap` takes the WSGI application and returns another, for tests that inspect requests or inject faults. `host` is
+    for a test with its own network.
     """
 
-    def __init__(self, wrap=lambda application: application):
+    def __init__(self, wrap=lambda application: application, host="127.0.0.1"):
+        self.host = host
         logging.getLogger("werkzeug").setLevel(logging.ERROR)
         self.application = wrap(one_at_a_time(DomainDispatcherApplication(create_backend_app)))
         self.port, self.server, self.reserved = 0, None, None
@@ -60,7 +62,7 @@ class Moto:
         self.stop()
 
     def start(self, ssl_context=None):
-        self.server = make_server("127.0.0.1", self.port, self.application, threaded=True, ssl_context=ssl_context)
+        self.server = make_server(self.host, self.port, self.application, threaded=True, ssl_context=ssl_context)
         self.port = self.server.server_port
         if self.reserved:
             self.reserved.close()
@@ -78,7 +80,7 @@ class Moto:
 
     @property
     def endpoint(self):
-        return f"http://127.0.0.1:{self.port}"
+        return f"http://{self.host}:{self.port}"
 
     def client(self, service):
         return boto3.client(service, endpoint_url=self.endpoint, region_name=REGION, config=Config(proxies={}),

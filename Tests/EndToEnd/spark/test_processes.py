@@ -4,6 +4,8 @@ import json
 import os
 import re
 import signal
+import socket
+import ssl
 import subprocess
 import time
 from pathlib import Path
@@ -54,8 +56,16 @@ def test_batch_plans_and_static_joins_give_the_results_of_one_process(millrace, 
     assert [line for line in outputs[3] if line.startswith("workers") and line.endswith(" 1")] == [], job.log()
 
 
+def check_that_strangers_are_refused(port):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with socket.create_connection(port.address, TIMEOUT) as connection, pytest.raises(ssl.SSLError):
+        connection.sendall(port.preamble)
+        context.wrap_socket(connection)
+
+
 @pytest.mark.core
-def test_foreign_records_are_dropped_and_another_python_is_named(millrace, cluster, directory):
+def test_foreign_or_damaged_messages_are_refused_and_another_python_is_named(millrace, cluster, directory):
     node, program, interpreter = cluster(), directory / "app.py", directory / "python"
     program.write_text(COUNTS)
     # The interpreter of worker w2 claims another version.
@@ -63,7 +73,13 @@ def test_foreign_records_are_dropped_and_another_python_is_named(millrace, clust
     interpreter.chmod(0o755)
     for created in node.admin.create_topics([NewTopic("in", 1), NewTopic("out", 1)]).values():
         created.result()
-    job = BareJob(millrace, node.bootstrap, directory, program, 3, ["--python", interpreter])
+    wire, faults = [], []
+
+    def tap(_, data):
+        wire.append(data)
+        return faults.pop()(data) if faults else data
+
+    job = BareJob(millrace, node.bootstrap, directory, program, 3, ["--python", interpreter], tap=tap)
     producer = Producer(node.librdkafka())
     words = [f"secret-{number}".encode() for number in range(50)]
 
@@ -84,14 +100,24 @@ def test_foreign_records_are_dropped_and_another_python_is_named(millrace, clust
         assert any("worker w2 runs no lanes, because it has Python 3.99" in warning for warning in status["warnings"]), status
         assert status["query"]["droppedExchangeRecords"] == 0
 
-        sent = {index: records(node, "app.exchange", index) for index in (0, 1, 2, 3)}
-        assert not any(re.search(b"secret-|subscribe", record.value()) for each in sent.values() for record in each)
-        message = sent[1][-1].value()
+        heartbeats = [record.value() for record in records(node, "app.exchange")]
+        assert not any(re.search(b"secret-|subscribe|worker", data) for data in heartbeats + wire)
+        assert sum(map(len, wire)) > status["query"]["exchangedBytes"] > 0
+        for port in job.ports:
+            check_that_strangers_are_refused(port)
+        message = heartbeats[-1]
         for value in (message, message[:-1] + bytes([message[-1] ^ 1]), message[:30], os.urandom(200), b"", None):
-            producer.produce("app.exchange", value, partition=1)
+            producer.produce("app.exchange", value)
         count_words(2)
         wait("six dropped records", job.statuses, lambda found: found[-1]["query"]["droppedExchangeRecords"] == 6)
         assert job.statuses()[-1]["query"]["repeatedTriggers"] == 0
+
+        for times, fault in enumerate([lambda data: data[:-1] + bytes([data[-1] ^ 1]), lambda _: b""], 3):
+            faults.append(fault)
+            count_words(times)
+            assert not faults
+            wait("two processes", job.statuses, lambda found, lost=times - 2: found[-1]["query"]["processes"] == 2
+                 and found[-1]["query"]["repeatedTriggers"] >= lost)
     finally:
         os.killpg(driver.pid, signal.SIGKILL)
         driver.wait()
@@ -171,6 +197,23 @@ def test_job_stays_exact_when_it_is_scaled_and_a_worker_is_killed(pool):  # noqa
         time.sleep(0.3)
         pool.local("kill", "worker-2" if driver == "worker-1" else "worker-1")
     assert job.check() == {driver}
+
+
+SLOW_SINK = """import time
+from pyspark.sql import SparkSession
+rows = SparkSession.builder.getOrCreate().readStream.format("rate").load()
+rows.writeStream.foreachBatch(lambda *_: time.sleep(2)).start().awaitTermination()
+"""
+
+
+def test_description_names_the_step_that_holds_a_job_back(pool):  # noqa: F811
+    (pool.directory / "app.py").write_text(SLOW_SINK)
+    pool.start(nodes=1, workers=2)
+    pool.grant("app")
+    pool.job("submit", "app.py", *PYTHON, "--processes=2")
+    step = pool.wait_for_job("app", "the step", lambda job: job["bottleneck"])["bottleneck"]
+    assert step.startswith("the sink ForeachBatchSink, which runs only in the driver")
+    assert f"More workers cannot speed up {step}." in pool.job("describe", "app").stdout
 
 
 @pytest.mark.slow

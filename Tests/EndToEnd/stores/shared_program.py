@@ -40,6 +40,10 @@ def layouts():
         f"{root}/out/joined")
 
     parted = rows.withColumn("part", F.col("id") % 3)
+    rows.repartition(7).write.parquet(f"{root}/out/seven")
+    rows.repartition(5, F.col("id") % 11).write.parquet(f"{root}/out/hashed")
+    parted.repartition("part").write.parquet(f"{root}/out/grouped", partitionBy="part")
+    rows.union(rows).dropDuplicates(["id"]).write.parquet(f"{root}/out/distinct")
     parted.write.parquet(f"{root}/out/parted", partitionBy="part")
     parted.where("id > 9").write.parquet(f"{root}/out/parted", "overwrite", "part")
     parted.where("part = 1").write.option("partitionOverwriteMode", "dynamic").parquet(f"{root}/out/parted", "overwrite", "part")
@@ -83,20 +87,38 @@ def changes():
 
 
 def streams():
-    for kind in ("parquet", "delta"):
+    for kind in ("parquet", "delta", "iceberg"):
         source = spark.readStream.load(f"{root}/in/gzip", "json", SCHEMA, maxFilesPerTrigger=6)
         source.writeStream.trigger(availableNow=True).start(f"{root}/out/stream_{kind}", kind,
                                                             checkpointLocation=kind).awaitTermination()
+
+
+def documents():
+    """Each id is in four places of the input, and the last one counts."""
+    options = json.loads(spark.conf.get("spark.test.store"))
+    kind, target = options.pop("format"), options.pop("target")
+    keyed = {**options, "idFieldList": "_id"} if kind == "mongodb" else {**options, "opensearch.mapping.id": "_id"}
+    rows = read("groups.parquet", "parquet").selectExpr("id % 1500 AS _id", "id AS last")
+    rows.write.save(format=kind, mode="append", **{**keyed, target: "keyed"})
+
+    source = spark.readStream.load(f"{root}/in/gzip", "json", SCHEMA, maxFilesPerTrigger=6).selectExpr("id % 1500 _id", "id last")
+    writer = source.writeStream.trigger(availableNow=True)
+    writer.start(format=kind, checkpointLocation="documents", **{**keyed, target: "streamed"}).awaitTermination()
+
+    for _ in range(2):
+        spark.range(160_000).selectExpr("id", "'x' name").write.save(format=kind, mode="overwrite", **{**options, target: "many"})
+    many = spark.read.load(format=kind, **{**options, target: "many"})
+    many.select("id", "name").where("id > 9").write.parquet(f"{root}/out/many")
 
 
 def ranges():
     url = spark.conf.get("spark.test.url")
     bounds = {"id": (1000, 4000), "at": ("2026-01-02 03:00:00", "2026-01-20")}
     for column, (lower, upper) in bounds.items():
-        rows = spark.read.jdbc(url, "rows", column, lower, upper, 7)
+        rows = spark.read.jdbc(url, "items", column, lower, upper, 7)
         rows.where("name <> 'é7'").write.parquet(f"{root}/out/{column}")
 
-    halves = spark.read.jdbc(url, "rows", predicates=["id < 10", "id >= 5000", "id IS NULL"])
+    halves = spark.read.jdbc(url, "items", predicates=["id < 10", "id >= 5000", "id IS NULL"])
     halves.write.parquet(f"{root}/out/predicates")
 
 

@@ -8,6 +8,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from urllib.parse import quote
 
 import deltalake
 import pyarrow as pa
@@ -21,9 +22,10 @@ from harness.moto_server import Moto
 from harness.postgres_server import PostgresServer
 from harness.waiting import wait_for_value
 from pyiceberg.table import StaticTable
-from spark.test_processes import records
 
+from stores.hdfs_servers import DataNode, NameNode
 from stores.store_checks import delta_rows
+from stores.store_servers import MariaDB, MongoDB, OpenSearch
 
 PROGRAM = Path(__file__).with_name("shared_program.py")
 # One line is longer than a split.
@@ -77,10 +79,10 @@ def writers(directory):
     return {int(file.name.split("-")[1]) for file in parts(directory)}
 
 
-def start_job(millrace, node, directory, program, settings):
+def start_job(millrace, node, directory, program, settings, tap=None):
     settings = {"spark.millrace.splitBytes": "256b", "spark.millrace.lanes": "6", "spark.millrace.threads": "1", **settings}
     flags = [word for key, value in settings.items() for word in ("--conf", f"{key}={value}")]
-    return BareJob(millrace, node.bootstrap, directory, program, 3, ["--python", sys.executable, *flags])
+    return BareJob(millrace, node.bootstrap, directory, program, 3, ["--python", sys.executable, *flags], tap=tap)
 
 
 @pytest.fixture
@@ -89,14 +91,19 @@ def run_parts(millrace, cluster, directory):
     node = cluster()
     write_inputs(directory / "data/in")
 
+    def tap(_, data):
+        run.sent.append(len(data))
+        return data
+
     def run(*names, root=directory / "data", settings=None, is_shared=True):
-        with start_job(millrace, node, directory, PROGRAM, settings or {"spark.millrace.sharedPaths": f"/a, {root}"}) as job:
+        settings = settings or {"spark.millrace.sharedPaths": f"/a, {root}"}
+        with start_job(millrace, node, directory, PROGRAM, settings, tap) as job:
             driver = job.start_driver(str(root), *names, stdout=subprocess.PIPE, text=True)
             output = driver.communicate(timeout=TIMEOUT)[0]
         assert driver.returncode == 0 and ("only in the driver" not in job.log()) == is_shared, job.log()
         return list(map(json.loads, output.splitlines()))
 
-    run.node = node
+    run.sent = []
     return run
 
 
@@ -115,11 +122,10 @@ def check_texts(out, errors):
 
 
 @pytest.mark.core
-def test_files_are_copied_in_order_and_no_row_passes_through_the_brokers(run_parts, directory):
+def test_files_are_copied_in_order_and_no_row_passes_between_the_processes(run_parts, directory):
     check_texts(directory / "data/out", run_parts("texts"))
 
-    sent = sum(len(record.value()) for index in (1, 2, 3) for record in records(run_parts.node, "app.exchange", index))
-    assert sent < sum(file.stat().st_size for file in (directory / "data/in").rglob("*") if file.is_file()) / 2
+    assert 0 < sum(run_parts.sent) < sum(file.stat().st_size for file in (directory / "data/in").rglob("*") if file.is_file()) / 2
 
 
 def test_layouts_and_modes_of_files_are_those_of_one_process(run_parts, directory):
@@ -134,6 +140,14 @@ def test_layouts_and_modes_of_files_are_those_of_one_process(run_parts, director
     assert sorted(stored(out / "twice")) == sorted(2 * ROWS)
     assert writers(out / "joined") == writers(out / "parted/part=1") == writers(out / "avro") == {0, 1, 2}
     assert not list(out.rglob(".*"))
+
+    assert (stored(out / "seven"), writers(out / "seven")) == (ROWS, set(range(7)))
+    groups = [[row[0] for row in rows_of(pq.read_table(file))] for file in parts(out / "hashed")]
+    assert sorted(sum(groups, [])) == list(range(6000)) and all(group == sorted(group) for group in groups)
+    assert sum(len({number % 11 for number in group}) for group in groups) == 11 and len(groups) <= 5
+    assert [stored(out / f"grouped/part={part}") for part in range(3)] == [ROWS[part::3] for part in range(3)]
+    assert len(parts(out / "grouped")) == 3
+    assert (sorted(stored(out / "distinct")), writers(out / "distinct")) == (ROWS, {0, 1, 2})
 
 
 def add_delta_input(root):
@@ -152,9 +166,10 @@ def test_each_process_writes_data_files_of_one_commit(run_parts, directory):
     assert (in_delta(out / "db/delta"), delta.version(), len(delta.file_uris())) == (ROWS, 2, 3 * 8)
     assert "DELTA_VIOLATE_CONSTRAINT_WITH_VALUES" in error
 
-    version = (out / "db/iceberg/metadata/version-hint.text").read_text().strip()
-    iceberg = StaticTable.from_metadata(f"{out}/db/iceberg/metadata/v{version}.metadata.json")
-    assert (sorted(rows_of(iceberg.scan().to_arrow())), len(iceberg.scan().plan_files())) == (ROWS, 3 * 8)
+    for name, files in [("db/iceberg", 3 * 8), ("stream_iceberg", 2 * 3)]:
+        version = (out / name / "metadata/version-hint.text").read_text().strip()
+        iceberg = StaticTable.from_metadata(f"{out}/{name}/metadata/v{version}.metadata.json")
+        assert (sorted(rows_of(iceberg.scan().to_arrow())), len(iceberg.scan().plan_files())) == (ROWS, files), name
 
     assert (sorted(stored(out / "from_iceberg")), writers(out / "from_iceberg")) == (ROWS, {0, 1, 2})
     assert (sorted(stored(out / "from_delta")), writers(out / "from_delta")) == ([row for row in ROWS if row[0] % 5], {0, 1, 2})
@@ -202,16 +217,69 @@ def test_a_bucket_needs_no_setting(run_parts, directory):
 @pytest.mark.slow
 def test_each_process_reads_its_own_ranges_of_postgresql(run_parts, directory):
     with PostgresServer() as database:
-        database.execute("""CREATE TABLE rows AS SELECT nullif(n, 9) id, 'é' || n AS name,
+        database.execute("""CREATE TABLE items AS SELECT nullif(n, 9) id, 'é' || n AS name,
                             timestamptz '2026-01-01' + nullif(n, 8) * interval '7 min' AS at FROM generate_series(0, 5999) n""")
         run_parts("ranges", settings={
             "spark.millrace.sharedPaths": directory,
             "spark.test.url": f"jdbc:postgresql://127.0.0.1:{database.port}/postgres?user={database.USER}"})
 
+    check_ranges(directory)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("mariadb")
+def test_each_process_reads_its_own_ranges_of_mysql(run_parts, directory):
+    with MariaDB() as server:
+        server.execute("""CREATE TABLE items CHARACTER SET utf8mb4 SELECT nullif(seq, 9) id, concat(_utf8mb4 x'C3A9', seq) name,
+                          TIMESTAMP '2026-01-01 00:00:00' + INTERVAL nullif(seq, 8) * 7 MINUTE at FROM seq_0_to_5999""")
+        options = server.options("items")
+        login = f"user={options['user']}&password={quote(options['password'])}"
+        url = options["url"] + ("&" if "?" in options["url"] else "?") + login
+        run_parts("ranges", settings={"spark.millrace.sharedPaths": directory, "spark.test.url": url})
+    check_ranges(directory)
+
+
+def check_ranges(directory):
     numbers = {"id": set(range(6000)) - {7}, "at": set(range(6000)) - {7}, "predicates": {*range(10), *range(5000, 6000)}}
     for name, expected in numbers.items():
         out = directory / "data/out" / name
         assert (sorted(int(text[1:]) for _, text in stored(out)), writers(out)) == (sorted(expected), {0, 1, 2}), name
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind, target", [pytest.param(MongoDB, "collection", marks=pytest.mark.needs("mongodb")),
+                                          pytest.param(OpenSearch, "opensearch.resource", marks=pytest.mark.needs("opensearch"))])
+def test_each_process_reads_and_writes_its_own_documents(run_parts, directory, kind, target):
+    with kind() as server:
+        store = json.dumps({**server.options("keyed"), "target": target})
+        run_parts("documents", settings={"spark.millrace.sharedPaths": directory, "spark.test.store": store})
+        for name in ("keyed", "streamed"):
+            assert sorted(row["last"] for row in server.rows(name)) == list(range(4500, 6000)), name
+
+    out = directory / "data/out/many"
+    assert (sorted(stored(out)), writers(out)) == ([(number, "x") for number in range(10, 160_000)], {0, 1, 2})
+    # The 320,000 rows of `many` would take 3 MB.
+    assert sum(run_parts.sent) < 1_000_000
+
+
+@pytest.mark.slow
+@pytest.mark.needs("hdfs")
+def test_each_process_reads_and_writes_its_own_part_of_hdfs(run_parts, directory, monkeypatch):
+    import hdfs_native  # only the tests of HDFS install it
+
+    monkeypatch.setenv("HADOOP_USER_NAME", "ada")
+    with NameNode() as node, DataNode(node.url):
+        client, data = hdfs_native.Client(node.url), directory / "data"
+        client.set_permission("/", 0o777)
+        for file in filter(Path.is_file, data.rglob("*")):
+            with client.create(f"/{file.relative_to(data)}", hdfs_native.WriteOptions(create_parent=True)) as copy:
+                copy.write(file.read_bytes())
+        errors = run_parts("texts", root=node.url, settings={"spark.hadoop.fs.defaultFS": node.url})
+
+        for entry in (each for each in client.list_status("/out", True) if not each.isdir):
+            (data / entry.path[1:]).parent.mkdir(parents=True, exist_ok=True)
+            (data / entry.path[1:]).write_bytes(client.read(entry.path).read())
+    check_texts(data / "out", errors)
 
 
 UNSHARED = """from pyspark.sql import SparkSession

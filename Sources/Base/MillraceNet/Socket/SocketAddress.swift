@@ -1,4 +1,4 @@
-internal import Glibc
+package import Glibc
 
 /// An IPv4 or IPv6 address. An IPv4 address that arrives mapped into IPv6, as on a socket of both,
 /// is IPv4 here.
@@ -96,10 +96,10 @@ package struct SocketAddress: Hashable, Sendable {
         }
     }
 
-    var family: Int32 { ip.isIPv4 ? AF_INET : AF_INET6 }
+    package var family: Int32 { ip.isIPv4 ? AF_INET : AF_INET6 }
 
     /// Calls `body` with the address as system calls take it.
-    func withSystemAddress<Result>(
+    package func withSystemAddress<Result>(
         _ body: (UnsafePointer<sockaddr>, socklen_t) -> Result
     ) -> Result {
         var storage = sockaddr_storage()
@@ -124,7 +124,7 @@ package struct SocketAddress: Hashable, Sendable {
     }
 
     /// Our address of a connected or bound socket.
-    static func local(of descriptor: Int32) -> SocketAddress {
+    package static func local(of descriptor: Int32) -> SocketAddress {
         reported { getsockname(descriptor, $0, $1) }
     }
 

@@ -5,11 +5,13 @@ internal import MillraceBase
 final class ExecutorPool {
     /// A fault at a delicate step. In most runs, one kind is eight times as frequent.
     enum Hazard: UInt64 {
+        /// A connection breaks while it carries rows.
+        case lostConnection
         /// A block between executors arrives during a later attempt.
-        case lateBlock = 1
+        case lateBlock
         /// A replaced driver loads its lanes after the changelog was compacted.
         case lateLoad
-        /// A replaced driver writes files after its successor has published them.
+        /// A replaced process writes files after its successor has published them.
         case lateFiles
         /// An executor fails or freezes when it gets a loan.
         case lostWriter

@@ -55,8 +55,7 @@ final class SpreadDriver: TriggerProcess {
 
     override func readLog(key: [UInt8], value: [UInt8]) {
         guard key == TriggerFiles.Listing.key else { return super.readLog(key: key, value: value) }
-        let numbers = TriggerRow.numbers(in: value)
-        listing = TriggerFiles.Listing(batch: numbers[0], run: numbers[1], count: numbers[2])
+        listing = TriggerFiles.Listing(TriggerRow.numbers(in: value))
     }
 
     override var isOutdated: Bool {
@@ -100,7 +99,7 @@ final class SpreadDriver: TriggerProcess {
 
     private func prepare() {
         pool.run(in: steps, risking: .lateLoad, oneIn: 16) { [unowned self] in
-            guard let own = port.endpoint.roster.process else { return }
+            let own = port.endpoint.roster.process
             let members = executors
             let opened = port.open(with: members.map(\.id))
             link = opened
@@ -154,7 +153,7 @@ final class SpreadDriver: TriggerProcess {
         guard let link, let share else { return }
         switch action {
         case .begin:
-            share.rows = []
+            share.begin()
             link.post(.begin, position.bytes, to: peers)
             try super.perform(action, lanes)
         case .report:
@@ -189,23 +188,21 @@ final class SpreadDriver: TriggerProcess {
     private func callSink(_ rows: [TriggerRow]) {
         if job.sink == .repeated { job.history.callSink(id: position.id, rows: rows) }
 
-        let count = Int64.random(in: 1...3, using: &world.random)
-        let files = TriggerFiles.Listing(batch: position.id, run: Int64(number), count: count)
+        let run = Int64.random(in: 0 ... .max, using: &world.random)
+        let files = TriggerFiles.Listing([position.id, run, Int64(peers.count + 1)])
         pool.run(in: steps, risking: .lateFiles, oneIn: 48) { [unowned self] in
-            write(rows, to: files)
+            link?.post(.store, files.bytes, to: peers)
+            steps.runAfterFault { [unowned self] in store(files) }
         }
     }
 
-    /// Writes one file in each step.
-    private func write(_ rows: [TriggerRow], to files: TriggerFiles.Listing, from part: Int64 = 0) {
-        guard part < files.count else {
+    /// Writes the driver's own file, and waits for those of the executors.
+    private func store(_ files: TriggerFiles.Listing) {
+        job.history.files?.writeHidden(share?.held ?? [], part: 0, of: files)
+        let awaited = job.bug == .skipStored ? Array(peers.dropLast()) : peers
+        collect(.stored, from: awaited) { [unowned self] _ in
             listing = files
-            return finish()
-        }
-        steps.runAfterFault { [unowned self] in
-            let own = rows.enumerated().filter { Int64($0.offset) % files.count == part }
-            job.history.files?.writeHidden(own.map(\.element), part: part, of: files)
-            write(rows, to: files, from: part + 1)
+            finish()
         }
     }
 

@@ -107,7 +107,7 @@ private final class ExecutorAttempt: LaneRunner {
         case .begin:
             let numbers = message.numbers
             trigger = TriggerPosition(id: numbers[0], start: numbers[1], end: numbers[2])
-            share.rows = []
+            share.begin()
             lanes.setWallTime(HostClock.timestamp(at: world.timeline.now))
             planSpillFault(oneIn: 48)
         case .rows:
@@ -122,6 +122,7 @@ private final class ExecutorAttempt: LaneRunner {
             try share.spread.follow(message, inputs: inputs)
             inputs = []
             return wait(on: link, for: share.advance) { [unowned self] _ in finish() }
+        case .store: return store(share.held, as: share.spread.own, in: .init(message.numbers))
         default:
             _ = try message.expect(.report)
             try collectChanges(of: lanes)
@@ -130,6 +131,23 @@ private final class ExecutorAttempt: LaneRunner {
             link.post(.reported, to: [0])
         }
         finish()
+    }
+
+    private func store(_ rows: [TriggerRow], as part: Int, in files: TriggerFiles.Listing) {
+        if job.pool?.strikes(.lateFiles, oneIn: 96) == true {
+            // The file then appears after a successor has published the trigger.
+            steps.freeze(forMs: 4000)
+            job.replacesDriver = true
+        }
+        steps.runAfterFault { [unowned self] in
+            job.history.files?.writeHidden(rows, part: Int64(part), of: files)
+            job.history.counts.executorFiles += 1
+            if job.bug == .executorPublishes {
+                job.history.files?.publish(part: Int64(part), of: files)
+            }
+            link.post(.stored, to: [0])
+            finish()
+        }
     }
 
     private func load(_ layout: LaneLayout, own: Int) {

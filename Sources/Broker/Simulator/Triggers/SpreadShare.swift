@@ -6,6 +6,8 @@ final class SpreadShare {
     let spread: SpreadLanes
     /// The trigger's rows for the output partitions that this process writes.
     var rows: [TriggerRow] = []
+    /// The trigger's rows from the lanes of this process, which it writes to a file.
+    var held: [TriggerRow] = []
     private unowned let job: TriggerJob
 
     init(
@@ -17,6 +19,11 @@ final class SpreadShare {
             lanes, layout: layout, own: own, link: link, sharesResults: !job.hasExternalSink,
             bug: job.bug)
         spread.sendResults = { [unowned self] in sendResults(over: link) }
+    }
+
+    func begin() {
+        rows = []
+        held = []
     }
 
     private func partition(of row: TriggerRow) -> Int32 {
@@ -32,6 +39,7 @@ final class SpreadShare {
     private func sendResults(over link: SimulatedLink) -> Set<Int> {
         let found = spread.driven.records.map { TriggerRow($0.value ?? []) }
         spread.driven.records = []
+        held += found
         let byWriter = Dictionary(grouping: found) {
             job.hasExternalSink
                 ? 0 : spread.writer(ofPartition: partition(of: $0), of: TriggerPlan.output)

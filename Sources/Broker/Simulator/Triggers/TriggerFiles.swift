@@ -8,14 +8,22 @@ final class TriggerFiles {
         static let key = Array("files".utf8)
 
         var batch: Int64
-        /// The number of the process that has written them.
+        /// Differs for each attempt to write them.
         var run: Int64
         var count: Int64
+
+        init(_ numbers: [Int64]) {
+            batch = numbers[0]
+            run = numbers[1]
+            count = numbers[2]
+        }
+
+        var bytes: [UInt8] { TriggerRow.bytes(of: [batch, run, count]) }
 
         var record: ProducerRecord {
             ProducerRecord(
                 topic: TriggerJob.log.topic, partition: TriggerJob.log.index, key: Self.key,
-                value: TriggerRow.bytes(of: [batch, run, count]))
+                value: bytes)
         }
     }
 

@@ -45,6 +45,8 @@ package struct TriggerCounts: Equatable, Sendable, CustomStringConvertible {
     package var attempts = 0
     /// Transactions that were committed with the records of executors.
     package var sharedCommits = 0
+    /// Hidden files that executors have written.
+    package var executorFiles = 0
     /// Shared transactions that were aborted and written again in the same attempt.
     package var rewrites = 0
     /// Transactional ids that were taken again after they had expired.

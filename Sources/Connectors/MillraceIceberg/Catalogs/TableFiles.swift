@@ -137,7 +137,7 @@ package final class TableFiles {
         }.min { $0.0.count < $1.0.count }
     }
 
-    private func find(_ path: String) throws -> (FileEntry, any ManagedFileStore)? {
+    func find(_ path: String) throws -> (FileEntry, any ManagedFileStore)? {
         let inner = Self.name(of: path, in: location).map { ($0, store) }
         if let (name, store) = inner ?? inOuterDirectory(path) {
             return try store.entry(name).map { ($0, store) }

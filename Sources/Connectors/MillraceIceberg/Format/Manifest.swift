@@ -50,6 +50,12 @@ package struct ContentFile {
         try self.init(json, partition: partition)
     }
 
+    /// Its record with the partition, for another process.
+    func portable() throws -> JSONTree {
+        try JSONTree(document: record, path)
+            .setting(["spec": partition.specID, "values": partition.values.map(\.tree)])
+    }
+
     func json(_ spec: PartitionSpec) throws -> JSONTree {
         guard spec.fields.count == partition.values.count else {
             throw damage("\(path) has an invalid partition")

@@ -24,7 +24,7 @@ extension IcebergSink: CheckedConnector {
         return rows
     }
 
-    private func columnsProperty(_ context: ConnectorContext) -> String {
+    func columnsProperty(_ context: ConnectorContext) -> String {
         "millrace.columns.\(queryID ?? "\(context.job).\(context.name)")"
     }
 

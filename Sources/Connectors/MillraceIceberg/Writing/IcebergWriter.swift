@@ -82,17 +82,17 @@ package final class IcebergWriter: SinkWriter {
     package func write(_ batch: SinkBatch, replacesRows: Bool) throws {
         let table = session.table
         let encoder = try BatchEncoder(
-            columns, key: key, spec: PartitionSpec(table.specID, of: table), options: parquetOptions
+            columns, key: key, spec: PartitionSpec(table.specID, of: table),
+            options: table.parquetOptions
         )
         try sink.takesColumnBatches ? encoder.addColumns(of: batch) : encoder.addRows(of: batch)
         try sink.cache.excludingOtherCommits {
             defer { session.files.discard() }
             try commit(batch, from: encoder, replacesRows: replacesRows)
-            context.count("commits")
             if encoder.skippedTombstones > 0 {
                 context.count("skippedTombstones", by: encoder.skippedTombstones)
             }
-            context.attempt("compact the Iceberg table") { try compact(batch.partition) }
+            didCommit(to: batch.partition)
         }
     }
 
@@ -106,13 +106,53 @@ package final class IcebergWriter: SinkWriter {
             try context.checkRunning()
             return try files.writeData(file, layout: layout, partition: partition)
         }
+        try commit(batch, adding: data, changes: encoder.changes, replacesRows: replacesRows)
+    }
+
+    /// Starts a batch whose data files come from several processes. The sink must have no key.
+    /// - Returns: also the directory of those files.
+    package func plan(_ batch: SinkBatch) throws -> (part: IcebergPart, directory: String) {
+        try session.reload()
+        _ = try progress(before: batch)
+        let table = session.table
+        let part = IcebergPart(
+            metadata: table.json.serialized, columnsProperty: sink.columnsProperty(context))
+        return (part, TableFiles.normalized(table[property: "write.data.path"] ?? table.location))
+    }
+
+    /// Ends the planned batch with the results of `IcebergPart.write`.
+    /// - Returns: false if this process cannot find one of the files.
+    package func commit(_ batch: SinkBatch, parts: [[UInt8]]) throws -> Bool {
+        let data = try parts.flatMap(IcebergPart.files)
+        let files = session.files
+        let local = data.filter { TableFiles.normalized($0.path).hasPrefix("/") }
+        guard try local.allSatisfy({ try files.find($0.path) != nil }) else { return false }
+        try sink.cache.excludingOtherCommits {
+            files.uncommitted = data.map(\.path)
+            defer { files.discard() }
+            try commit(batch, adding: data, changes: [:], replacesRows: false)
+            didCommit(to: batch.partition)
+        }
+        return true
+    }
+
+    private func didCommit(to partition: OutboxPartition) {
+        context.count("commits")
+        context.attempt("compact the Iceberg table") { try compact(partition) }
+    }
+
+    private func commit(
+        _ batch: SinkBatch, adding data: [ContentFile], changes: [KeyDigest: Int64],
+        replacesRows: Bool
+    ) throws {
+        let files = session.files
         try session.retrying {
             let progress = try progress(before: batch)
             var edit = FileEdit(removed: replacesRows ? session.contents.live.map(\.file) : [])
             if !key.isEmpty {
                 var index = try session.contents.takeIndex(
                     key: key.map(\.stored), in: files, context)
-                edit.deletedRows = index.take(encoder.changes.keys)
+                edit.deletedRows = index.take(changes.keys)
                 edit.index = index
             }
             edit.added = try data + PositionDeletes.write(edit.deletedRows, to: files)
@@ -122,13 +162,6 @@ package final class IcebergWriter: SinkWriter {
             files.discard(keeping: data.count)
             return false
         }
-    }
-
-    private var parquetOptions: ParquetOptions {
-        let codec = session.table[property: "write.parquet.compression-codec"]?.lowercased()
-        return ParquetOptions(
-            compression: codec == "zstd" ? .zstd : codec == "uncompressed" ? .uncompressed : .snappy
-        )
     }
 
     private func progress(before batch: SinkBatch) throws -> SinkProgress {
@@ -163,7 +196,7 @@ package final class IcebergWriter: SinkWriter {
         let progress = try progress(of: partition)
         try session.followTable()
         let compaction = Compaction(
-            files: session.files, options: parquetOptions, context: context,
+            files: session.files, options: session.table.parquetOptions, context: context,
             outdatedThrough: progress.state.outdatedThrough)
         let edit = try compaction.run(&session.contents)
         if !edit.removed.isEmpty, try session.commit(edit, progress.state, after: progress.history)

@@ -132,10 +132,13 @@ class Step(NamedTuple):
 
 
 class PartWriter:
-    """Writes data files that no reader finds before they are committed. It is pickled for the job's other processes."""
+    """Writes data files that no reader finds before they are committed, or documents. It is pickled for other processes."""
 
-    # The path or the URL of their directory.
-    directory: str
+    # The path or the URL of the files' directory.
+    directory: str = ""
+
+    def open(self, store: Store, schema: Any) -> None:
+        """Is called in the writing process, whose store has that worker's secrets."""
 
     def write(self, batches: Iterator[Any], context: Context) -> dict[str, Any]:
         """Return what the commit needs of each file, by its path or URL."""
@@ -155,6 +158,10 @@ class StoreWriter:
         An exactly-once store stores `step.end` in the same transaction, and only if its position is still `step.start`.
         """
         raise NotImplementedError
+
+    def key_columns(self) -> list[str]:
+        """One process writes all rows that are equal in these columns, in their order."""
+        return []
 
     def plan(self, step: Step) -> PartWriter | None:
         """Start a write of rows that several processes hold. `commit` follows, or another `plan`, or `write`."""

@@ -17,6 +17,7 @@ A request is a letter, a nested list of words, and sometimes bytes.
               B streams                 create a writer
               L stream                  return the position that the store has, if any
               W stream start end        write a batch
+              G                         return the positions of the columns that identify a document
               K stream start end        plan it instead; return nothing, or a directory and then a pickled PartWriter
               U bytes                   write rows as for W with that PartWriter, and return its pickled files
               M bytes                   commit the planned batch with a series of those
@@ -111,6 +112,8 @@ class Requests:
             return self.open.plan(words[0], words[1], list(map(int, words[2:])))
         if operation == b"C":
             return self.open.commit(words[0])
+        if operation == b"G":
+            return self.open.keys()
         if operation == b"L":
             return self.open.position(words[0])
         step = module("base").Step(words[0] or None, int(words[1]), int(words[2]))

@@ -92,7 +92,9 @@ def last_changes(table: Any, key: list[str]) -> tuple[Any, Any]:
 
 
 def write_part(call: Call, part: bytes) -> bytes:
-    return pickle.dumps(pickle.loads(part).write(received(batches.arrow_schema(call.schema)), call.context))
+    writer = pickle.loads(part)
+    writer.open(call.source, call.schema)
+    return pickle.dumps(writer.write(received(batches.arrow_schema(call.schema)), call.context))
 
 
 class Sink:
@@ -119,6 +121,10 @@ class Sink:
             self.writer.apply(*last_changes(pyarrow.Table.from_batches(received(schema), schema), self.key), step)
         elif self.writer:
             self.writer.write(received(self.schema), step)
+
+    def keys(self) -> str:
+        names = self.writer.key_columns() if self.writer else []
+        return " ".join(str(number) for number, name in enumerate(self.schema.names) if name in names)
 
     def plan(self, step: Step) -> bytes:
         part = self.writer.plan(step) if self.writer else None

@@ -87,6 +87,12 @@ package struct DataSourceSink: SinkConnector {
             }
         }
 
+        /// The columns that identify a document.
+        package func keys() throws -> [Int] {
+            try sink.presenting { try process.text("G", []) }.split(separator: " ")
+                .compactMap { Int($0) }
+        }
+
         /// Starts a write whose data files come from several processes.
         /// - Returns: where they go, and the argument of `write(part:)`; nil if that is impossible.
         package func plan(

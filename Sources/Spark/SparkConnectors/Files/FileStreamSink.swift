@@ -145,12 +145,14 @@ package final class FileStreamSink: BatchSink {
 
     package var isShared: Bool { configured.isShared(configured.address) }
 
-    package func plan(batchID: Int64) -> (any Write)? {
+    package func route() -> WriteRoute? { configured.route }
+
+    package func plan(batchID: Int64, rows: [Int]) -> (any Write)? {
         let target = target
         return run.withLock { run in
             guard let current = run, batchID > current.lastLoggedID ?? -1 else { return nil }
             run?.planned = HiddenFiles(
-                target, in: target.address, prefix: current.newPrefix(of: batchID))
+                target, in: target.address, prefix: current.newPrefix(of: batchID), rows: rows)
             return run?.planned
         }
     }

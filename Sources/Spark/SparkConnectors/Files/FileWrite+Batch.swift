@@ -53,6 +53,10 @@ extension FileWrite {
             var attempts: [HiddenFiles] = []
             defer { attempts.forEach(removeRest) }
             let output = try output(of: compute, attempts: &attempts, isCancelled)
+            let start = ContinuousClock.now
+            defer {
+                if case .unwritten = output { DriverSteps.note(.sink("FileSink"), since: start) }
+            }
             if address.bucket == nil, replacesAll || address.localType == nil,
                 try replaceDirectory(with: output, known: known, isNew: !replacesAll, isCancelled)
             {
@@ -89,10 +93,11 @@ extension FileWrite {
 
         var planned: [HiddenFiles] = []
         defer { attempts = planned }
-        let plan: QueryResult.Planner = { [directory] in
+        let plan = QueryResult.Planner(route: { route }) { [directory] rows in
             let prefix = Self.hiddenPrefix + Uuid.random().standardText + "-"
-            planned.append(HiddenFiles(self, in: directory, prefix: prefix))
-            return planned.last
+            let write = HiddenFiles(self, in: directory, prefix: prefix, rows: rows)
+            if let write { planned.append(write) }
+            return write
         }
 
         switch try compute(isShared(directory) ? plan : nil) {

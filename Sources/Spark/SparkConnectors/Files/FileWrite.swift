@@ -21,11 +21,13 @@ package struct FileWrite: Sendable {
     let givenOptions: [String: String]
     private var footer: [String: String] = [:]
     private var avro: AvroLayout?
-    let division: Division
+    var division: Division
     let threads: Int
     private let access: StoreAccess
     let session: FileSession
     /// Whether the program has left the number of files open.
+    package var isOpen = false
+    /// Whether a partition does not depend on the rows before it.
     package var isDivisible = false
     /// Ends the wait for a bucket that is in trouble.
     package var isStopping: @Sendable () -> Bool = { false }
@@ -109,8 +111,10 @@ package struct FileWrite: Sendable {
 
     /// Whether every process can write its own files there.
     func isShared(_ directory: FileAddress) -> Bool {
-        isDivisible && access.sharedPaths.contains(directory)
+        (isOpen || isDivisible && division.count > 1) && access.sharedPaths.contains(directory)
     }
+
+    var route: WriteRoute? { division.hasKey ? .partition(column: fields.count) : nil }
 
     /// Refuses to add files that Spark would not read.
     func checkAppendable(_ store: any ManagedFileStore) throws {

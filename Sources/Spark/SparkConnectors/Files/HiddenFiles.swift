@@ -20,6 +20,15 @@ struct HiddenFiles: Write {
         var timeZone: String
         var directory: FileAddress
         var prefix: String
+        var layout: Layout
+    }
+
+    /// Which partitions each process writes.
+    enum Layout: Codable {
+        /// Those whose rows it has, of so many.
+        case numbered(count: Int)
+        /// It divides its rows evenly into so many consecutive ones.
+        case shares([Int])
     }
 
     /// A written file.
@@ -30,10 +39,10 @@ struct HiddenFiles: Write {
         private var partition: Int
         private var number: Int
 
-        fileprivate init(_ part: FilePart, index: Int, process: Int) {
+        fileprivate init(_ part: FilePart, index: Int, process: Int, firstPartition: Int) {
             suffix = "\(process)-\(index)"
             directory = part.directory
-            partition = process
+            partition = firstPartition + part.partition
             number = part.number
         }
 
@@ -47,11 +56,29 @@ struct HiddenFiles: Write {
     let directory: FileAddress
     /// Starts the names. It differs for each attempt.
     let prefix: String
+    private let layout: Layout
 
-    init(_ target: FileWrite, in directory: FileAddress, prefix: String) {
+    private init(_ target: FileWrite, in directory: FileAddress, prefix: String, _ layout: Layout) {
         self.target = target
         self.directory = directory
         self.prefix = prefix
+        self.layout = layout
+    }
+
+    /// - Parameter rows: How many each process has.
+    /// - Returns: nil if the program has asked for fewer partitions than processes have rows.
+    init?(_ target: FileWrite, in directory: FileAddress, prefix: String, rows: [Int]) {
+        var layout = Layout.shares(rows.map { _ in 1 })
+        if target.division.hasKey {
+            layout = .numbered(count: target.division.count)
+        } else if !target.isOpen {
+            let spare = target.division.count - rows.count { $0 > 0 }
+            guard spare >= 0 else { return nil }
+            let total = max(rows.reduce(0, +), 1)
+            let ends = (0...rows.count).map { spare * rows[..<$0].reduce(0, +) / total }
+            layout = .shares(rows.indices.map { min(rows[$0], 1) + ends[$0 + 1] - ends[$0] })
+        }
+        self.init(target, in: directory, prefix: prefix, layout)
     }
 
     init(_ given: Description, _ context: ScanContext) throws {
@@ -65,7 +92,7 @@ struct HiddenFiles: Write {
             flags: schema.map(\.nullability), partitionBy: given.partitionBy, division: (1, false),
             threads: context.settings.resources.threadCount, in: session)
         target.isStopping = context.isCancelled
-        self.init(target, in: given.directory, prefix: given.prefix)
+        self.init(target, in: given.directory, prefix: given.prefix, given.layout)
     }
 
     func description() throws -> [UInt8] {
@@ -74,13 +101,23 @@ struct HiddenFiles: Write {
             options: target.givenOptions, schema: SparkField(struct: target.schema).dataType,
             partitionBy: target.partitions.map { target.fields[$0].name },
             configuration: target.session.configuration, timeZone: target.session.timeZone,
-            directory: directory, prefix: prefix)
+            directory: directory, prefix: prefix, layout: layout)
         return try WriteDescription(files: description).json
     }
 
     func store(_ rows: StoredRows, process: Int, isCancelled: () -> Bool) throws -> [UInt8] {
+        var target = target
+        var first = 0
+        switch layout {
+        case .numbered(let count): target.division = (count, true)
+        case .shares(let counts):
+            target.division = (counts[process], false)
+            first = counts[..<process].reduce(0, +)
+        }
         let parts = try target.parts(of: rows, isCancelled: isCancelled)
-        let files = parts.enumerated().map { File($1, index: $0, process: process) }
+        let files = parts.enumerated().map {
+            File($1, index: $0, process: process, firstPartition: first)
+        }
         try target.write(
             zip(files, parts).map { (path: prefix + $0.suffix, part: $1) },
             to: try target.store(at: directory), at: directory, isCancelled: isCancelled)

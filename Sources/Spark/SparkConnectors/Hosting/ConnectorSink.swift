@@ -5,6 +5,12 @@ internal import SQLPython
 package import SparkRuntime
 package import SparkWire
 
+/// A write that the connector of a `SinkFormat` commits.
+protocol CommittedWrite: SparkRuntime.Write {
+    /// Takes the results of all processes, in the driver.
+    func commit(_ results: [[UInt8]]) throws
+}
+
 /// What a PySpark format adds to a sink connector: its options, and the records of its rows.
 protocol SinkFormat: Sendable {
     /// Returns the record of a cursor's row. The bytes are valid until the next call.
@@ -28,7 +34,9 @@ protocol SinkFormat: Sendable {
     /// Starts a write whose files come from several processes; nil if that is impossible.
     func plan(
         with writer: any SinkWriter, _ partition: OutboxPartition, from: Int64, to: Int64
-    ) throws -> StoreWrite?
+    ) throws -> (any CommittedWrite)?
+    /// As in `QueryResult.Planner`.
+    func route(_ open: () throws -> any SinkWriter) throws -> WriteRoute?
     func connector(for run: SinkContext) -> any SinkConnector
     func context(for run: SinkContext) -> ConnectorContext
     func makeEncoder() -> RecordOfRow
@@ -46,7 +54,9 @@ extension SinkFormat {
 
     func plan(
         with writer: any SinkWriter, _ partition: OutboxPartition, from: Int64, to: Int64
-    ) throws -> StoreWrite? { nil }
+    ) throws -> (any CommittedWrite)? { nil }
+
+    func route(_ open: () throws -> any SinkWriter) throws -> WriteRoute? { nil }
 
     func failure(_ error: any Error, in context: ConnectorContext) -> SparkError {
         SparkError(.runtime, context.redacted("\(description): \(error)"))
@@ -94,9 +104,11 @@ package final class ConnectorSink: BatchSink {
 
     package var isShared: Bool { format.isShared }
 
-    package func plan(batchID: Int64) throws -> (any SparkRuntime.Write)? {
+    package func plan(batchID: Int64, rows: [Int]) throws -> (any SparkRuntime.Write)? {
         try run?.plan(batchID: batchID)
     }
+
+    package func route() throws -> WriteRoute? { try run?.route() }
 
     package func commit(_ results: [[UInt8]], batchID: Int64) throws -> Bool {
         guard let run, try run.commit(results, batchID: batchID) else { return false }
@@ -119,11 +131,12 @@ package final class ConnectorSink: BatchSink {
         compute: (QueryResult.Planner?) throws(SparkError) -> QueryResult
     ) throws(SparkError) {
         let run = SinkRun(format, .batch(isCancelled: isCancelled))
-        let plan: QueryResult.Planner = { try run.plan(batchID: 0) }
+        let plan = QueryResult.Planner(route: run.route) { _ in try run.plan(batchID: 0) }
         let result = try compute(isShared ? plan : nil)
         try run.reporting {
             switch result {
-            case .rows(let rows): try run.write(rows, batchID: 0)
+            case .rows(let rows):
+                try DriverSteps.measure(.sink(description)) { try run.write(rows, batchID: 0) }
             // Without a checkpoint, a commit is never repeated.
             case .stored(let results): _ = try run.commit(results, batchID: 0)
             }
@@ -147,7 +160,7 @@ private final class SinkRun {
     /// Nil unless the destination stores positions.
     private var written: WrittenBatches?
     private var history: OutputHistory?
-    private var planned: StoreWrite?
+    private var planned: (any CommittedWrite)?
 
     init(_ format: any SinkFormat, _ run: SinkContext) {
         self.format = format
@@ -236,8 +249,14 @@ private final class SinkRun {
         if rows.count > 0 { written?.end = batchID + 1 }
     }
 
+    func route() throws -> WriteRoute? {
+        var found: WriteRoute?
+        try reporting { found = try format.route { try open() } }
+        return found
+    }
+
     /// Where `write` can recover from a failure, these two leave the batch to it.
-    func plan(batchID: Int64) throws -> StoreWrite? {
+    func plan(batchID: Int64) throws -> (any CommittedWrite)? {
         try recovering {
             guard let (writer, first) = try begin(batchID) else { return nil }
             planned = try format.plan(with: writer, partition, from: first, to: batchID + 1)
@@ -247,8 +266,8 @@ private final class SinkRun {
 
     func commit(_ results: [[UInt8]], batchID: Int64) throws -> Bool {
         let isCommitted = try recovering { () -> Bool? in
-            guard let writer = planned.take()?.writer else { return nil }
-            try writer.commit(results)
+            guard let write = planned.take() else { return nil }
+            try write.commit(results)
             position = batchID + 1
             written?.end = position
             return true

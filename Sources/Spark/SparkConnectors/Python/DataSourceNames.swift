@@ -52,9 +52,12 @@ extension DataSourceCall {
 
     /// False if only the driver can use the table. Otherwise the store decides that in its plans.
     var mayBeShared: Bool {
-        guard store == .delta else { return store == .iceberg || store == .mysql }
+        guard store == .delta else { return store == .iceberg || store == .mysql || hasDocuments }
         return (self["PATH 0"] ?? self["path"]).map(sharedPaths.contains(path:)) ?? true
     }
+
+    /// Whether a write takes effect without a commit.
+    package var hasDocuments: Bool { store == .mongodb || store == .elasticsearch }
 
     /// The call with the pinned settings of a query, unless it has its own values.
     package func pinned(by settings: QuerySettings) -> DataSourceCall {

@@ -66,15 +66,22 @@ package struct PythonFormat: SinkFormat {
 
     func plan(
         with writer: any SinkWriter, _ partition: OutboxPartition, from: Int64, to: Int64
-    ) throws -> StoreWrite? {
+    ) throws -> (any CommittedWrite)? {
         guard let writer = writer as? DataSourceSink.Writer,
             let (location, part) = try writer.plan(partition, from: from, to: to),
-            target.call.sharedPaths.contains(path: location)
+            target.call.hasDocuments || target.call.sharedPaths.contains(path: location)
         else { return nil }
 
         let description = StoreWrite.Description(
             call: target.call.entries, schema: SparkField(struct: schema).dataType, part: part)
         return StoreWrite(given: description, writer: writer)
+    }
+
+    func route(_ open: () throws -> any SinkWriter) throws -> WriteRoute? {
+        guard target.call.hasDocuments, let keys = try (open() as? DataSourceSink.Writer)?.keys(),
+            !keys.isEmpty
+        else { return nil }
+        return .keys(keys)
     }
 
     func openForParts(isCancelled: @escaping @Sendable () -> Bool) throws -> DataSourceSink.Writer {

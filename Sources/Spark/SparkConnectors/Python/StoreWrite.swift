@@ -5,8 +5,9 @@ internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire
 
-/// Writes the rows of each process as data files of a table, which only the driver commits.
-struct StoreWrite: Write {
+/// Writes the rows of each process as data files of a table, which only the driver commits, or as
+/// documents.
+struct StoreWrite: CommittedWrite {
     struct Description: Codable {
         var call: [String: String]
         /// A `DataType` of Spark Connect.
@@ -24,6 +25,8 @@ struct StoreWrite: Write {
         let cursor = StoredRows.Cursor(rows)
         return try writer.write(part: given.part) { cursor.advance() ? cursor.row : nil }
     }
+
+    func commit(_ results: [[UInt8]]) throws { try writer.commit(results) }
 }
 
 extension StoreWrite {

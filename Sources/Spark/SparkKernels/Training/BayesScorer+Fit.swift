@@ -29,7 +29,7 @@ extension BayesScorer {
         let total = log(set.totalWeight + Double(labels.count) * added)
         if kind == .gaussian {
             // A small part of the largest variance keeps all variances above zero.
-            let largest = set.moments.deviations(isUnbiased: false).max() ?? 0
+            let largest = try set.moments().deviations(isUnbiased: false).max() ?? 0
             for place in sums.values.indices {
                 let weight = weights[place % labels.count]
                 sums.values[place] /= weight

@@ -38,11 +38,11 @@ struct BinnedSet: Sendable {
     init(_ set: TrainingSet, _ settings: TreeSettings) throws {
         self.set = set
         places = Array(repeating: -1, count: set.size)
-        let binCount = min(settings.maxBins, set.count)
+        let binCount = min(settings.maxBins, set.totalCount)
         // With more than two classes, all subsets of few categories are tried.
         let unorderedMax =
             settings.classCount ?? 0 > 2 ? Int(log2(Double(binCount / 2 + 1))) + 1 : 0
-        var thresholds = Self.thresholds(of: set, count: binCount - 1, settings)
+        var thresholds = try Self.thresholds(of: set, count: binCount - 1, settings)
         for index in 0..<set.size {
             let arity = settings.categories[index] ?? 0
             guard arity <= settings.maxBins else {
@@ -92,17 +92,32 @@ struct BinnedSet: Sendable {
     /// At most `count` thresholds for each feature. A large input is sampled, as in Spark.
     private static func thresholds(
         of set: TrainingSet, count: Int, _ settings: TreeSettings
-    ) -> [[Double]] {
-        let share = Double(max(count * count, 20_000)) / Double(set.count)
-        var generator = SeededGenerator(seed: settings.seed)
+    ) throws -> [[Double]] {
+        let share = Double(max(count * count, 20_000)) / Double(set.totalCount)
+        // For each row, its weight and its number of values; then each feature and value.
+        var sample: [Double] = []
+        set.withRows { rows in
+            for index in 0..<set.count where set.draw(forRow: index, seed: settings.seed) < share {
+                let start = sample.count
+                sample += [set.weights[index], 0]
+                rows[index].forEach { if $1 != 0 { sample += [Double($0), $1] } }
+                sample[start + 1] = Double((sample.count - start - 2) / 2)
+            }
+        }
         var columns = [[(value: Double, weight: Double)]](repeating: [], count: set.size)
         var total = 0.0
         var sampled = 0
-        set.withRows { rows in
-            for index in 0..<set.count where share >= 1 || generator.uniform() < share {
-                total = total + set.weights[index]
+        for part in try set.gather(consume sample) {
+            var start = 0
+            while start < part.count {
+                let weight = part[start]
+                let end = start + 2 + 2 * Int(part[start + 1])
+                for place in stride(from: start + 2, to: end, by: 2) {
+                    columns[Int(part[place])].append((part[place + 1], weight))
+                }
+                total = total + weight
                 sampled = sampled + 1
-                rows[index].forEach { if $1 != 0 { columns[$0].append(($1, set.weights[index])) } }
+                start = end
             }
         }
         return columns.map { column in
@@ -130,9 +145,4 @@ struct BinnedSet: Sendable {
             return result
         }
     }
-}
-
-extension SeededGenerator {
-    /// A number from 0 to below 1.
-    mutating func uniform() -> Double { Double(next() >> 11) * 0x1p-53 }
 }

@@ -1,10 +1,9 @@
 internal import Glibc
 internal import MillraceBase
 internal import SQLEngine
-internal import Synchronization
 
 /// The parameters of all estimators with trees.
-package struct TreeSettings: Sendable {
+package struct TreeSettings: Codable, Sendable {
     /// nil for regression, which boosting also uses.
     package var classCount: Int?
     /// The number of categories of each categorical feature.
@@ -24,10 +23,17 @@ package struct TreeSettings: Sendable {
     package var seed: UInt64 = 0
 
     package init() {}
+
+    /// The size of the histograms of one level of a tree, on average.
+    package func numbersPerLevel(features: Int) -> Int {
+        let nodes = (1 << maxDepth) / max(maxDepth, 1)
+        let bins = min(featuresPerNode, features) * min(maxBins, 1 << 16)
+        return Int(min(Double(nodes) * Double(bins) * 4, 1e15))
+    }
 }
 
 /// The values of `lossType`. The logistic loss has the labels -1 and 1.
-package enum BoostingLoss: String, Sendable {
+package enum BoostingLoss: String, Codable, Sendable {
     case logistic, squared, absolute
 
     func value(label: Double, prediction: Double) -> Double {
@@ -66,10 +72,11 @@ private struct BoostedRows {
 
     var residuals: [Double] { zip(labels, predictions).map(loss.residual) }
 
-    var meanLoss: Double {
-        labels.indices.reduce(0) {
+    func meanLoss() throws -> Double {
+        let own = labels.indices.reduce(0) {
             $0 + set.weights[$1] * loss.value(label: labels[$1], prediction: predictions[$1])
-        } / set.totalWeight
+        }
+        return try set.sum(own) / set.totalWeight
     }
 
     mutating func add(_ tree: Tree, weight: Double) {
@@ -88,22 +95,17 @@ extension Ensemble {
         return data
     }
 
-    /// One tree or a random forest. The result does not depend on the number of threads.
+    /// One tree or a random forest. The result does not depend on the threads or processes.
     package init(growing count: Int, on set: TrainingSet, _ settings: TreeSettings, rule: Rule)
         throws
     {
+        try set.team?.announce(.forest(count: count, settings))
         let data = try Self.binned(set, settings)
         var generator = SeededGenerator(seed: settings.seed)
         let seeds = (0..<count).map { _ in generator.next() }
-        let results = Mutex([Result<Tree, any Error>?](repeating: nil, count: count))
-        set.limits.runEach(count) { index in
-            let result = Result {
-                try TreeGrower(data, labels: set.labels, settings, seed: seeds[index]).grow()
-            }
-            results.withLock { $0[index] = result }
-        }
         self.init(
-            try results.withLock { $0 }.compactMap { try $0?.get() }, weights: seeds.map { _ in 1 },
+            try data.grow(seeds: seeds, labels: set.labels, settings),
+            weights: seeds.map { _ in 1 },
             featureCount: set.size, rule: rule)
     }
 
@@ -112,6 +114,8 @@ extension Ensemble {
         boosting count: Int, on set: TrainingSet, _ settings: TreeSettings, loss: BoostingLoss,
         step: Double, validation: (set: TrainingSet, tolerance: Double)?
     ) throws {
+        try set.team?.announce(
+            .boosting(count: count, settings, loss, step: step, tolerance: validation?.tolerance))
         if let other = validation?.set, other.size != set.size {
             throw other.inputs[0].sizeError(other.size, expected: set.size)
         }
@@ -123,11 +127,11 @@ extension Ensemble {
         var best = (count: 0, loss: Double.infinity)
         while trees.count < max(count, 1) {
             let labels = trees.isEmpty ? training.labels : training.residuals
-            let tree = try TreeGrower(data, labels: labels, settings, seed: generator.next()).grow()
+            let tree = try data.grow(seeds: [generator.next()], labels: labels, settings)[0]
             training.add(tree, weight: trees.isEmpty ? 1 : step)
             unseen?.add(tree, weight: trees.isEmpty ? 1 : step)
             trees.append(tree)
-            guard let current = unseen?.meanLoss, let tolerance = validation?.tolerance else {
+            guard let current = try unseen?.meanLoss(), let tolerance = validation?.tolerance else {
                 continue
             }
             if best.loss - current < tolerance * max(current, 0.01) { break }
@@ -145,9 +149,9 @@ extension Ensemble {
             throw set.inputs[0].sizeError(set.size, expected: featureCount)
         }
         var rows = BoostedRows(set, loss)
-        return zip(trees, weights).map {
+        return try zip(trees, weights).map {
             rows.add($0, weight: $1)
-            return rows.meanLoss
+            return try rows.meanLoss()
         }
     }
 }

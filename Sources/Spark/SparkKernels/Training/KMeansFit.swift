@@ -15,7 +15,11 @@ package struct KMeansFit {
         _ set: TrainingSet, count: Int, isCosine: Bool, iterations: Int, tolerance: Double,
         seed: UInt64
     ) throws -> KMeansFit {
-        try set.require(numbers: 4 * min(count, set.count) * set.size)
+        try set.team?.announce(
+            .kMeans(
+                count: count, isCosine: isCosine, iterations: iterations, tolerance: tolerance,
+                seed: seed))
+        try set.require(numbers: 4 * min(count, set.totalCount) * set.size)
         if isCosine,
             set.withRows({ rows in (0..<set.count).contains { rows[$0].squaredNorm == 0 } })
         {
@@ -30,7 +34,7 @@ package struct KMeansFit {
             return fit
         }
         var best = try run()
-        for _ in 0..<min(4, 20_000_000 / max(set.values.count * count, 1)) {
+        for _ in 0..<min(4, 20_000_000 / max(set.totalValues * count, 1)) {
             let other = try run()
             if other.cost < best.cost * (1 - 1e-9) { best = other }
         }
@@ -42,32 +46,55 @@ package struct KMeansFit {
     ) throws -> Centers {
         var points = [[Double]]()
         var costs = set.weights
-        while points.count < count, case let total = costs.reduce(0, +), total > 0 {
+        // The sum of `costs` in each process.
+        var totals = try set.gather([costs.reduce(0, +)]).map { $0[0] }
+        while points.count < count, case let total = totals.reduce(0, +), total > 0 {
             try set.limits.checkCancellation()
             guard total.isFinite else { throw set.inputs[0].error("is too large; scale it down") }
-            var best: (point: [Double], costs: [Double], sum: Double)?
+            var best: (point: [Double], costs: [Double], totals: [Double])?
             for _ in 0..<(points.isEmpty ? 1 : 2 + Int(log(Double(count)))) {
-                var rest = Double.random(in: 0..<total, using: &generator)
-                let drawn = costs.firstIndex {
-                    rest -= $0
-                    return rest < 0
-                }
-                var point = [Double](repeating: 0, count: set.size)
-                set.withRows { $0[drawn ?? costs.indexOfHighest].forEach { point[$0] = $1 } }
+                let place = Double.random(in: 0..<total, using: &generator)
+                var point = try row(of: set, at: place, in: costs, totals: totals)
                 if isCosine { normalize(&point) }
                 var new = assign(set, to: Centers([point], isCosine: isCosine)).distances
                 for row in new.indices {
                     let cost = isCosine && new[row] < 1e-14 ? 0 : new[row] * set.weights[row]
                     new[row] = points.isEmpty ? cost : min(cost, costs[row])
                 }
-                let sum = new.reduce(0, +)
-                if best.map({ sum < $0.sum }) ?? true { best = (point, new, sum) }
+                let sums = try set.gather([new.reduce(0, +)]).map { $0[0] }
+                let lowest = best?.totals.reduce(0, +)
+                // Of sums that differ only by rounding, the first wins.
+                if lowest.map({ sums.reduce(0, +) < $0 * (1 - 1e-12) }) ?? true {
+                    best = (point, new, sums)
+                }
             }
             guard let best else { break }
             points.append(best.point)
             costs = best.costs
+            totals = best.totals
         }
         return Centers(points, isCosine: isCosine)
+    }
+
+    /// The row at which the running sum of the costs of all processes passes a value.
+    private static func row(
+        of set: TrainingSet, at value: Double, in costs: [Double], totals: [Double]
+    ) throws -> [Double] {
+        var rest = value
+        func index(in costs: [Double]) -> Int {
+            for (index, cost) in costs.enumerated() {
+                if rest < cost { return index }
+                rest -= cost
+            }
+            return costs.indexOfHighest
+        }
+        var point = [Double](repeating: 0, count: set.size)
+        if index(in: totals) == set.team?.rank ?? 0 {
+            let drawn = index(in: costs)
+            set.withRows { $0[drawn].forEach { point[$0] = $1 } }
+        }
+        try set.team?.add(&point)
+        return point
     }
 
     /// Moves each center to the mean of its rows.
@@ -91,6 +118,13 @@ package struct KMeansFit {
                 weights[cluster] += weight
                 cost += weight * distances[index]
             }
+        }
+        if let team = set.team {
+            var all = sums.joined() + weights + [cost]
+            try team.add(&all)
+            cost = all.removeLast()
+            weights = all.suffix(weights.count)
+            sums = sums.indices.map { Array(all[($0 * set.size)...].prefix(set.size)) }
         }
         var longest = 0.0
         for cluster in sums.indices {
@@ -116,7 +150,7 @@ package struct KMeansFit {
     ) -> (clusters: [Int32], distances: [Double]) {
         var clusters = [Int32](repeating: 0, count: set.count)
         var distances = [Double](repeating: 0, count: set.count)
-        guard set.isDense, !centers.isCosine else {
+        guard set.isDense, set.count > 0, !centers.isCosine else {
             set.withRows { rows in
                 for index in clusters.indices {
                     let (cluster, distance) = centers.nearest(to: rows[index])

@@ -9,10 +9,12 @@ extension LinearFit {
     package static func leastSquares(
         _ set: TrainingSet, isNormal: Bool, _ settings: Settings
     ) throws -> LinearFit {
+        try set.team?.announce(.leastSquares(isNormal: isNormal, settings))
         var labels = Moments(size: 1)
         for row in 0..<set.count {
             Features([set.labels[row]]).withRow { labels.add($0, weight: set.weights[row]) }
         }
+        labels = try set.combined(labels)
         let mean = labels.means[0]
         let spread = labels.deviations(isUnbiased: !isNormal)[0]
         guard spread > 0 || (!settings.hasIntercept && mean != 0) else {
@@ -21,7 +23,7 @@ extension LinearFit {
         }
         // Spark standardizes the label too, which divides both penalties by its deviation.
         let unit = spread > 0 ? spread : abs(mean)
-        let moments = set.moments
+        let moments = try set.moments()
         var settings = settings
         settings.l1 = settings.l1 / unit
         settings.l2 = settings.l2 / unit
@@ -70,6 +72,8 @@ extension LinearFit {
                 }
             }
         }
+        try set.team?.add(&products)
+        try set.team?.add(&right)
         let lower = active.enumerated().map { place, first in
             active[...place].map { second in
                 let offset = (centers[first] - shifts[first]) * (centers[second] - shifts[second])

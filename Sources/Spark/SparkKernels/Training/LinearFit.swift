@@ -4,7 +4,7 @@ internal import SQLEngine
 /// The fit of a linear or logistic regression.
 package struct LinearFit {
     /// The parameters of both estimators.
-    package struct Settings {
+    package struct Settings: Codable, Sendable {
         package var l1 = 0.0
         package var l2 = 0.0
         package var hasIntercept = true
@@ -33,8 +33,10 @@ package struct LinearFit {
     package static func logistic(
         _ set: TrainingSet, classes: Int?, _ settings: Settings
     ) throws -> LinearFit {
+        try set.team?.announce(.logistic(classes: classes, settings))
         var weights = [Double](repeating: 0, count: classes ?? 2)
         for row in 0..<set.count { weights[Int(set.labels[row])] += set.weights[row] }
+        try set.team?.add(&weights)
         var intercepts = classes == nil ? [log(weights[1] / weights[0])] : weights.map { log1p($0) }
         if !settings.hasIntercept {
             intercepts = intercepts.map { _ in 0 }
@@ -44,7 +46,7 @@ package struct LinearFit {
             return LinearFit(
                 scorer: .init(weights: zeros, intercepts: intercepts, isBinomial: classes == nil))
         }
-        let moments = set.moments
+        let moments = try set.moments()
         var fit = try minimize(
             classes.map(Loss.softmax) ?? .logistic, over: set, means: moments.means,
             deviations: moments.deviations(isUnbiased: true), from: intercepts, settings)
@@ -97,7 +99,7 @@ package struct LinearFit {
             tolerance: settings.tolerance / (isUnscaled ? 1e6 : 1), limits: set.limits
         ) { variables, gradient in
             apply(variables)
-            var value = addGradient(of: loss, over: set, at: model, to: &sums) / total
+            var value = try addGradient(of: loss, over: set, at: model, to: &sums) / total
             for output in 0..<width {
                 let residual = sums.intercepts[output]
                 for place in active.indices {
@@ -121,11 +123,12 @@ package struct LinearFit {
         return LinearFit(scorer: model, history: minimizer.history)
     }
 
-    /// Adds the derivatives of the weights to `sums`, and replaces those of the intercepts.
+    /// Adds the derivatives of the weights to `sums`, and replaces those of the intercepts. Only
+    /// the derivatives of weights that were zero in `sums` are right.
     /// - Returns: The weighted sum of the losses.
     private static func addGradient(
         of loss: Loss, over set: TrainingSet, at model: LinearScorer, to sums: inout LinearScorer
-    ) -> Double {
+    ) throws -> Double {
         let width = model.intercepts.count
         var value = 0.0
         var residuals = [Double](repeating: 0, count: width)
@@ -154,7 +157,13 @@ package struct LinearFit {
             }
         }
         sums.intercepts = residuals
-        return value
+        guard let team = set.team else { return value }
+
+        var all = [value] + residuals + sums.weights.values
+        try team.add(&all)
+        sums.intercepts = Array(all[1...width])
+        sums.weights.values = Array(all[(width + 1)...])
+        return all[0]
     }
 
     /// Replaces the margins with the derivatives of the loss, and returns the loss.

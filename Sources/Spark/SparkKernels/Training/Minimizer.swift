@@ -4,7 +4,7 @@ internal import SQLEngine
 /// Runs liblbfgs: L-BFGS, or OWL-QN if there is an L1 penalty. It stops by the rules of Spark.
 final class Minimizer {
     /// Returns the value at the variables, and sets the gradient.
-    typealias Objective = (UnsafePointer<Double>, UnsafeMutablePointer<Double>) -> Double
+    typealias Objective = (UnsafePointer<Double>, UnsafeMutablePointer<Double>) throws -> Double
 
     /// The number of earlier steps that approximate the Hessian.
     static let corrections = 10
@@ -33,7 +33,7 @@ final class Minimizer {
         buffer.initialize(repeating: 0, count: count)
         buffer.update(from: variables, count: variables.count)
         var gradient = [Double](repeating: 0, count: count)
-        history = [objective(buffer, &gradient)]
+        history = [try objective(buffer, &gradient)]
         guard iterations > 0 else { return }
 
         var settings = lbfgs_parameter_t()
@@ -54,7 +54,7 @@ final class Minimizer {
                 guard let instance, let variables, let gradient else { return .nan }
                 gradient.update(repeating: 0, count: Int(count))
                 return Unmanaged<Minimizer>.fromOpaque(instance).takeUnretainedValue()
-                    .objective(variables, gradient)
+                    .evaluate(variables, gradient)
             },
             { instance, _, _, value, _, gradientNorm, _, _, _, _ in
                 guard let instance else { return 1 }
@@ -69,7 +69,19 @@ final class Minimizer {
         }
     }
 
+    /// The library cannot be stopped within a line search, so an error waits until its end.
+    private func evaluate(
+        _ variables: UnsafePointer<Double>, _ gradient: UnsafeMutablePointer<Double>
+    ) -> Double {
+        guard failure == nil else { return .nan }
+        do { return try objective(variables, gradient) } catch {
+            failure = error
+            return .nan
+        }
+    }
+
     private func isFinished(at value: Double, gradientNorm: Double) -> Bool {
+        guard failure == nil else { return true }
         history.append(value)
         do { try limits.checkCancellation() } catch {
             failure = error

@@ -52,6 +52,42 @@ package struct Moments {
         }
     }
 
+    /// For `init(merging:)`.
+    var numbers: [Double] {
+        [Double(count), weight, squaredWeights]
+            + sums.flatMap {
+                [
+                    $0.weight, $0.mean, $0.squaredDeviations, $0.low, $0.high, Double($0.count),
+                    Double($0.positiveCount),
+                ]
+            }
+    }
+
+    /// Chan's method, which also keeps the variance of a constant feature at zero.
+    init(merging parts: [[Double]]) {
+        self.init(size: (parts[0].count - 3) / 7)
+        for part in parts {
+            count += Int(part[0])
+            weight += part[1]
+            squaredWeights += part[2]
+            for feature in sums.indices {
+                let other = Array(part[(3 + 7 * feature)...].prefix(7))
+                guard other[0] > 0 else { continue }
+                var own = sums[feature]
+                let deviation = other[1] - own.mean
+                let share = other[0] / (own.weight + other[0])
+                own.squaredDeviations += other[2] + deviation * own.weight * share * deviation
+                own.mean += deviation * share
+                own.weight += other[0]
+                own.low = min(own.low, other[3])
+                own.high = max(own.high, other[4])
+                own.count += Int(other[5])
+                own.positiveCount += Int(other[6])
+                sums[feature] = own
+            }
+        }
+    }
+
     package var means: [Double] { sums.map { $0.mean * ($0.weight / weight) } }
     package var minima: [Double] { sums.map { $0.count < count ? min($0.low, 0) : $0.low } }
     package var maxima: [Double] { sums.map { $0.count < count ? max($0.high, 0) : $0.high } }

@@ -1,3 +1,4 @@
+internal import MillraceBase
 package import SQLEngine
 internal import SQLValues
 
@@ -30,8 +31,8 @@ package struct TrainingLimits: Sendable {
 /// The stored result of a query, with the names that errors give for its columns.
 package struct InputRows {
     private let rows: any FixedRows
-    let inputs: [KernelInput]
-    let limits: TrainingLimits
+    package let inputs: [KernelInput]
+    package let limits: TrainingLimits
 
     package init(_ rows: any FixedRows, inputs: [KernelInput], limits: TrainingLimits) {
         self.rows = rows
@@ -51,8 +52,21 @@ package struct InputRows {
         if let failure { throw failure }
     }
 
+    /// The size of the first vector of the first column.
+    package func vectorSize() throws -> Int {
+        struct Found: Error { let size: Int }
+        do { try forEachVector { vector, _, _ in throw Found(size: vector.size) } } catch let found
+            as Found
+        {
+            return found.size
+        }
+        return 0
+    }
+
     /// Reads the vectors of the first column, which must have one size.
-    func forEachVector(_ body: (Features, [Column], _ row: Int) throws -> Void) throws {
+    func forEachVector(
+        mayBeEmpty: Bool = false, _ body: (Features, [Column], _ row: Int) throws -> Void
+    ) throws {
         let slot = VectorSlot()
         var size: Int?
         try forEach { columns, row in
@@ -64,7 +78,7 @@ package struct InputRows {
             size = slot.vector.size
             try body(slot.vector, columns, row)
         }
-        guard size != nil else { throw emptyError }
+        guard size != nil || mayBeEmpty else { throw emptyError }
     }
 
     var emptyError: DataError {
@@ -87,6 +101,7 @@ package struct InputRows {
 }
 
 /// Finite vectors of one size, with their labels and weights. Rows of weight 0 are included.
+/// With a `team`, it has one process's part of them.
 package struct TrainingSet: Sendable {
     package private(set) var size = 0
     package internal(set) var labels: [Double] = []
@@ -98,12 +113,22 @@ package struct TrainingSet: Sendable {
     private var starts = [(value: 0, index: 0)]
     let inputs: [KernelInput]
     let limits: TrainingLimits
+    let team: (any FitTeam)?
+    /// The rows of the processes before this one.
+    private(set) var firstRow = 0
+    /// Of all processes.
+    private(set) var totalCount = 0
+    private(set) var totalWeight = 0.0
+    private(set) var totalValues = 0
+    /// For each process, its highest label and its first that is not a class.
+    private var extremeLabels: [Double] = []
 
     /// - Parameter rows: Vectors, labels and weights.
-    package init(_ rows: InputRows) throws {
+    package init(_ rows: InputRows, team: (any FitTeam)? = nil) throws {
+        self.team = team
         inputs = rows.inputs
         limits = rows.limits
-        try rows.forEachVector { vector, columns, row in
+        try rows.forEachVector(mayBeEmpty: true) { vector, columns, row in
             if let value = vector.values.first(where: { !$0.isFinite }) {
                 throw inputs[0].error(
                     "has the value \(value); remove such rows, or replace NaN with an Imputer")
@@ -116,13 +141,38 @@ package struct TrainingSet: Sendable {
             starts.append((values.count, indices.count))
             try limits.require(bytes: byteCount, for: "\(inputs[0].stage): the training data")
         }
+        try addTotals()
+        guard totalCount > 0 else { throw rows.emptyError }
         guard size > 0 else { throw inputs[0].error("has empty vectors; assemble a feature") }
         guard totalWeight > 0 else { throw inputs[2].error("has only zeros; use a higher weight") }
     }
 
+    private mutating func addTotals() throws {
+        let extremes = [labels.max() ?? 0, labels.first { $0 < 0 || $0 != $0.rounded() } ?? 0]
+        let parts = try gather(
+            [Double(count), Double(size), Double(values.count), weights.reduce(0, +)] + extremes)
+        for (rank, part) in parts.enumerated() where part[0] > 0 {
+            guard totalCount == 0 || Int(part[1]) == size else {
+                throw inputs[0].sizeError(Int(part[1]), expected: size)
+            }
+            size = Int(part[1])
+            if rank < team?.rank ?? 0 { firstRow += Int(part[0]) }
+            totalCount += Int(part[0])
+            totalValues += Int(part[2])
+            totalWeight += part[3]
+            extremeLabels += part[4...]
+        }
+    }
+
     package var count: Int { labels.count }
-    var totalWeight: Double { weights.reduce(0, +) }
-    var isDense: Bool { values.count == count * size }
+    var isDense: Bool { totalValues == totalCount * size }
+
+    /// A number from 0 to below 1 that depends only on the seed and on the row's place among all.
+    @inline(__always) func draw(forRow row: Int, seed: UInt64) -> Double {
+        var generator = SeededGenerator(
+            seed: seed &+ UInt64(truncatingIfNeeded: firstRow &+ row) &* 0x9E37_79B9_7F4A_7C15)
+        return Double(Int64(truncatingIfNeeded: generator.next() >> 11)) * 0x1p-53
+    }
 
     /// Includes the bins of trees, and the numbers that learners keep for each row.
     var byteCount: Int { 12 * values.count + 4 * indices.count + 64 * labels.count }
@@ -158,22 +208,26 @@ package struct TrainingSet: Sendable {
         }
     }
 
-    var moments: Moments {
+    func moments() throws -> Moments {
         var moments = Moments(size: size)
         withRows { rows in for row in 0..<count { moments.add(rows[row], weight: weights[row]) } }
-        return moments
+        return try combined(moments)
     }
 
     /// Checks that the labels are the numbers of classes.
     /// - Parameter declared: The number of classes in the label's metadata.
     package func classCount(declared: Int?, atMost limit: Int) throws -> Int {
         let count = declared ?? limit
-        if let label = labels.first(where: { $0 < 0 || $0 != $0.rounded() || $0 >= Double(count) })
+        func isInvalid(_ label: Double) -> Bool {
+            label < 0 || label != label.rounded() || label >= Double(count)
+        }
+        if extremeLabels.contains(where: isInvalid),
+            let label = labels.first(where: isInvalid) ?? extremeLabels.first(where: isInvalid)
         {
             throw inputs[1].error(
                 "has the label \(label), but requires whole numbers from 0 to \(count - 1); "
                     + "convert the labels with a StringIndexer, or use a regressor")
         }
-        return declared ?? Int(labels.max() ?? 0) + 1
+        return declared ?? Int(extremeLabels.max() ?? 0) + 1
     }
 }

@@ -19,9 +19,13 @@ struct KMeansModel: SummarizedModel {
         _ = try params.choice("initMode", "k-means||", "random")
         let count = try params.integer("k", from: 2)
         let iterations = try params.integer("maxIter", from: 0)
-        let fit = try KMeansFit.best(
-            try stage.trainingSet(in: session), count: count, isCosine: try Self.isCosine(params),
-            iterations: iterations, tolerance: try params.real("tol", from: 0), seed: params.seed)
+        let isCosine = try Self.isCosine(params)
+        let tolerance = try params.real("tol", from: 0)
+        let fit = try SharedFit.run(over: [stage], in: session, numbers: { $0 }) {
+            try KMeansFit.best(
+                $0[0], count: count, isCosine: isCosine, iterations: iterations,
+                tolerance: tolerance, seed: params.seed)
+        }
         centers = fit.centers
         training.cost = fit.cost
         training.iterations = fit.iterations

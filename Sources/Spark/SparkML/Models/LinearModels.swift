@@ -26,15 +26,16 @@ struct LogisticRegressionModel: SummarizedModel {
         }
         let family = try params.choice("family", "auto", "binomial", "multinomial")
         let settings = try params.linearSettings
-        let set = try stage.trainingSet(in: session)
-        classCount = try stage.classCount(of: set, atMost: Self.classesMax)
-        guard classCount <= 2 || family != "binomial" else {
-            throw params.error(
-                "the family binomial requires two classes, not \(classCount); use multinomial"
-            )
+        let (count, fit) = try SharedFit.run(over: [stage], in: session, numbers: { $0 }) { sets in
+            let count = try stage.classCount(of: sets[0], atMost: Self.classesMax)
+            guard count <= 2 || family != "binomial" else {
+                throw params.error(
+                    "the family binomial requires two classes, not \(count); use multinomial")
+            }
+            let classes = count > 2 || family == "multinomial" ? count : nil
+            return (count, try LinearFit.logistic(sets[0], classes: classes, settings))
         }
-        let isMultinomial = classCount > 2 || family == "multinomial"
-        let fit = try LinearFit.logistic(set, classes: isMultinomial ? classCount : nil, settings)
+        classCount = count
         linear = fit.scorer
         training.history = fit.history
     }
@@ -112,12 +113,16 @@ struct LinearRegressionModel: SummarizedModel {
         }
         let solver = try params.choice("solver", "auto", "normal", "l-bfgs")
         let settings = try params.linearSettings
-        let set = try stage.trainingSet(in: session)
-        let isNormal = solver != "l-bfgs" && set.size <= LinearFit.normalSizeMax
-        let fit = try LinearFit.leastSquares(set, isNormal: isNormal, settings)
+        func isNormal(_ size: Int) -> Bool { solver != "l-bfgs" && size <= LinearFit.normalSizeMax }
+        let fit = try SharedFit.run(over: [stage], in: session) {
+            isNormal($0) ? $0 * $0 : $0
+        } _: {
+            try LinearFit.leastSquares($0[0], isNormal: isNormal($0[0].size), settings)
+        }
         let all = Features(fit.scorer.weights.values)
         linear = fit.scorer
-        coefficients = isNormal && all.values.contains { $0 != 0 } ? all : all.compressed
+        let isDense = isNormal(all.size) && all.values.contains { $0 != 0 }
+        coefficients = isDense ? all : all.compressed
         training.history = fit.history
         training.variances = fit.variances
     }

@@ -19,18 +19,27 @@ extension TreeModel {
             return
         }
         let count = family.method == .forest ? try params.integer("numTrees", from: 1) : 1
-        let set = try stage.trainingSet(in: session)
-        if family.isClassifier {
-            settings.classCount = try stage.classCount(of: set, atMost: Self.classesMax)
-        }
-        if family.method == .forest {
+        let isForest = family.method == .forest
+        if isForest { settings.samplesWithReplacement = try params.bool("bootstrap") }
+        func complete(for size: Int) throws -> TreeSettings {
+            guard isForest else { return settings }
+            var own = settings
             let automatic = count == 1 ? "all" : family.isClassifier ? "sqrt" : "onethird"
-            settings.featuresPerNode = try Self.featuresPerNode(
-                params, size: set.size, automatic: automatic)
-            settings.samplesWithReplacement = try params.bool("bootstrap")
+            own.featuresPerNode = try Self.featuresPerNode(params, size: size, automatic: automatic)
+            return own
         }
-        let ensemble = try Ensemble(growing: count, on: set, settings, rule: family.rule)
-        self.init(family: family, ensemble: ensemble, classCount: settings.classCount)
+        let (ensemble, classCount) = try SharedFit.run(over: [stage], in: session) {
+            try complete(for: $0).numbersPerLevel(features: $0)
+        } _: { sets in
+            var own = try complete(for: sets[0].size)
+            if family.isClassifier {
+                own.classCount = try stage.classCount(of: sets[0], atMost: Self.classesMax)
+            }
+            return (
+                try Ensemble(growing: count, on: sets[0], own, rule: family.rule), own.classCount
+            )
+        }
+        self.init(family: family, ensemble: ensemble, classCount: classCount)
     }
 
     private static func settings(_ stage: Stage, _ family: Family) throws -> TreeSettings {
@@ -100,15 +109,22 @@ extension TreeModel {
                 Stage(params, over: try stage.table.keeping(where: $0))
             }
         }
-        let sets = try parts.map { try $0.trainingSet(in: session) }
-        if isClassifier { for set in sets { _ = try set.classCount(declared: 2, atMost: 2) } }
-        var settings = settings
-        settings.featuresPerNode = try featuresPerNode(params, size: sets[0].size, automatic: "all")
-        return try Ensemble(
-            boosting: count, on: sets[0], settings, loss: loss, step: step,
-            validation: try sets.dropFirst().first.map {
-                ($0, try params.real("validationTol", from: 0))
-            })
+        func complete(for size: Int) throws -> TreeSettings {
+            var own = settings
+            own.featuresPerNode = try featuresPerNode(params, size: size, automatic: "all")
+            return own
+        }
+        return try SharedFit.run(over: parts, in: session) {
+            try complete(for: $0).numbersPerLevel(features: $0)
+        } _: { sets in
+            if isClassifier { for set in sets { _ = try set.classCount(declared: 2, atMost: 2) } }
+            return try Ensemble(
+                boosting: count, on: sets[0], try complete(for: sets[0].size), loss: loss,
+                step: step,
+                validation: try sets.dropFirst().first.map {
+                    ($0, try params.real("validationTol", from: 0))
+                })
+        }
     }
 
     /// `evaluateEachIteration`.

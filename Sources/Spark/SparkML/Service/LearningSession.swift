@@ -8,6 +8,8 @@ package import SparkWire
 /// What the commands of pyspark.ml need from a session.
 package protocol LearningSession: AnyObject, Sendable {
     var trainingLimits: TrainingLimits { get }
+    var queryEnvironment: QueryEnvironment { get }
+    var resources: ResourceSettings { get }
     var fileSession: FileSession { get }
 
     func table(of relation: ProtoMessage<Proto.Relation>) throws(SparkError) -> PlanTable

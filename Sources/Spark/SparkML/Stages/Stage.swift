@@ -1,6 +1,7 @@
 internal import SQLLanguage
 internal import SparkKernels
 internal import SparkPlans
+internal import SparkRuntime
 internal import SparkWire
 
 /// A stage with the DataFrame that it transforms, fits or evaluates.
@@ -102,6 +103,11 @@ struct Stage {
 
     /// Computes the inputs of a fit or an evaluation.
     func rows(_ inputs: [KernelInput], in session: any LearningSession) throws -> InputRows {
+        InputRows(
+            try storedRows(inputs, in: session), inputs: inputs, limits: session.trainingLimits)
+    }
+
+    func storedRows(_ inputs: [KernelInput], in session: any LearningSession) throws -> StoredRows {
         guard !table.isStreaming else {
             throw SparkError(
                 .analysis,
@@ -110,15 +116,17 @@ struct Stage {
         }
         let selected = try table.selecting(
             inputs.enumerated().map { PlanTable.Column("c\($0)", $1.value) })
-        return InputRows(
-            try session.rows(of: selected.dataFrame), inputs: inputs, limits: session.trainingLimits
-        )
+        return try session.rows(of: selected.dataFrame)
+    }
+
+    /// The vectors, labels and weights.
+    func trainingInputs() throws -> [KernelInput] {
+        let label = params["labelCol"] == nil ? constant(0) : try input("labelCol", .number)
+        return [try input("featuresCol", .vector), label, try weight]
     }
 
     func trainingSet(in session: any LearningSession) throws -> TrainingSet {
-        let label = params["labelCol"] == nil ? constant(0) : try input("labelCol", .number)
-        return try TrainingSet(
-            try rows([try input("featuresCol", .vector), label, try weight], in: session))
+        try TrainingSet(try rows(try trainingInputs(), in: session))
     }
 
     /// The number of classes in the label's metadata, or else in its values.

@@ -44,10 +44,10 @@ package enum BatchQuery {
             settings: settings, environment: environment,
             provenance: origin.map { QueryProvenance(origin: $0, relation: relation) },
             isCancelled: isCancelled)
-        return try run(relation, isPlanned: false, order: .rows, isWriting: plan != nil, context) {
+        return try run(relation, isPlanned: false, order: .loose, planner: plan, context) {
             own, lanes in
             guard let plan, let group = lanes.group else { return .rows(own) }
-            return try group.store(own, in: lanes, plan: plan).map(QueryResult.stored)
+            return try group.store(own, in: lanes, plan: plan.plan).map(QueryResult.stored)
                 ?? .rows(try group.gathered(after: own))
         }
     }
@@ -55,19 +55,26 @@ package enum BatchQuery {
     static func run(
         _ relation: Relation, isPlanned: Bool = false, order: RowOrder.Need, _ context: ScanContext
     ) throws(SparkError) -> StoredRows {
-        try run(relation, isPlanned: isPlanned, order: order, isWriting: false, context) {
+        try run(relation, isPlanned: isPlanned, order: order, planner: nil, context) {
             rows, _ in rows
         }
     }
 
     /// - Parameter finish: Gets the driver's rows. If it loses an executor, the query runs again.
     private static func run<Value>(
-        _ relation: Relation, isPlanned: Bool, order: RowOrder.Need, isWriting: Bool,
+        _ relation: Relation, isPlanned: Bool, order: RowOrder.Need, planner: QueryResult.Planner?,
         _ context: ScanContext, finish: (StoredRows, QueryLanes) throws -> Value
     ) throws(SparkError) -> Value {
-        let spread = context.provenance
-            .flatMap { _ in QuerySpread(in: context.environment, isCancelled: context.isCancelled) }
-            .map { BatchSpread(query: $0, order: order, isWriting: isWriting) }
+        var spread: BatchSpread?
+        if context.provenance != nil,
+            let query = QuerySpread(in: context.environment, isCancelled: context.isCancelled)
+        {
+            do {
+                spread = BatchSpread(
+                    query: query, order: order, isWriting: planner != nil,
+                    route: try planner?.route())
+            } catch { throw SparkError(running: error) }
+        }
         while true {
             let result = FinalRows(types: relation.types, pool: context.environment.resources.pool)
             do {
@@ -190,6 +197,7 @@ package enum BatchQuery {
         if let spread, !stopsEarly, try spread.isWorthwhile(for: compiled, &ordered, bytes: bytes) {
             var task = QueryTask(order: QueryTask.orders.firstIndex(of: spread.order))
             task.lanes = spread.query.laneCount(resources)
+            task.route = spread.route
             lanes = try spread.query.load(compiled, task, states: nil) {
                 try load(task.lanes, own: $0)
             }
@@ -204,7 +212,9 @@ package enum BatchQuery {
         let readsInRuns = spread?.readsInRuns(compiled, ordered) == true
         let rows = RowFeed(ordered, stopsEarly: stopsEarly, readsInRuns: readsInRuns)
         let topics = zip(ranges, compiled.sources).map { KafkaFeed($0, of: $1) }
-        try lanes.run(.bounded, feeds: [rows] + topics, receive: receive, perform: { _ in })
+        try DriverSteps.measure(.init(of: relations, reading: ordered, in: lanes)) {
+            try lanes.run(.bounded, feeds: [rows] + topics, receive: receive, perform: { _ in })
+        }
         lanes.warnings.forEach(environment.cluster.warn)
         for metrics in try ObservedMetrics.take(from: lanes) {
             let text = SparkText(timeZone: compiled.query.settings.timeZone)

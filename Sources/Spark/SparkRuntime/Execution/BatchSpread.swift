@@ -12,6 +12,7 @@ struct BatchSpread {
     let order: RowOrder.Need
     /// Whether every process can write its own rows.
     let isWriting: Bool
+    let route: WriteRoute?
 
     /// Divides the sources if that is so.
     /// - Parameter bytes: The size of all input.
@@ -48,7 +49,8 @@ struct BatchSpread {
     /// Whether each process reads one consecutive part of the input. The files of the processes
     /// then have the order of that input.
     func readsInRuns(_ compiled: CompiledQuery, _ sources: [RowFeed.Source]) -> Bool {
-        isWriting && !compiled.hasShuffle && compiled.sources.isEmpty && sources.count == 1
+        isWriting && route == nil && !compiled.hasShuffle && compiled.sources.isEmpty
+            && sources.count == 1
             && sources[0].division != nil
     }
 
@@ -56,7 +58,7 @@ struct BatchSpread {
     func holdsFrom(_ compiled: CompiledQuery, _ sources: [RowFeed.Source]) -> Int? {
         guard isWriting else { return nil }
         // A retraction must meet the row that it removes.
-        if compiled.hasShuffle || readsInRuns(compiled, sources) { return 0 }
+        if compiled.hasShuffle || route != nil || readsInRuns(compiled, sources) { return 0 }
         // The rows of a table can be sorted, and only the driver gets them in that order.
         return sources.isEmpty ? compiled.smallBytes : nil
     }

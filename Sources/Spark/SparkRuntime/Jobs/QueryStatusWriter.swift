@@ -125,6 +125,7 @@ final class QueryStatusWriter {
         status.process = StatusWriter.name(ofProcess: getpgrp())
         if let processes = job.processes {
             status.query?.droppedExchangeRecords = processes.endpoint.read(\.roster.droppedCount)
+            status.query?.exchangedBytes = processes.endpoint.read(\.roster.sentBytes)
             status.warnings = (status.warnings ?? []) + processes.warnings
         }
         let (name, failure) = report.state.read { ($0.name, $0.failure) }

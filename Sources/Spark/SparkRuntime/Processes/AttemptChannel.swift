@@ -30,15 +30,15 @@ final class AttemptChannel: AttemptLink {
         }
     }
 
-    private static let bufferBytes = 2 << 20
+    private static let bufferBytes = 256 << 10
 
     let id: AttemptID
     /// As in `LaneLayout`. An executor knows only the driver until it has the layout.
     var members: [LaneLayout.Process]
     private let processes: JobProcesses
     private let isCancelled: @Sendable () -> Bool
-    private var outgoing: [(to: LaneLayout.Process, bytes: [UInt8])] = []
-    private var outgoingBytes = 0
+    /// The messages that wait for `flush`, by receiver.
+    private var outgoing: [Int: [UInt8]] = [:]
     private let buffer = StoreKey()
 
     init(
@@ -58,12 +58,13 @@ final class AttemptChannel: AttemptLink {
 
     var hasEnded: Bool { processes.endpoint.read { $0.ending(of: id) != nil } }
 
+    func isAlive(_ process: RunID) -> Bool { processes.endpoint.read { $0.roster[process] != nil } }
+
     // MARK: Sending
 
     func send(_ kind: ExchangeMessage.Kind, _ body: Bytes, to process: Int) throws {
-        outgoing += MessagePart.contents(kind, body, of: id).map { (members[process], $0) }
-        outgoingBytes += body.count
-        if outgoingBytes > Self.bufferBytes { try flush() }
+        PeerFrames.append(kind, body, of: id, to: &outgoing[process, default: []])
+        if outgoing[process]?.count ?? 0 > Self.bufferBytes { try flush(to: process) }
     }
 
     /// Sends rows in at least one message.
@@ -72,40 +73,55 @@ final class AttemptChannel: AttemptLink {
     {
         for index in 0..<max(rows.blocks.count, 1) {
             let block = rows.blocks.isEmpty ? nil : rows.blocks[index]
-            buffer.reset()
-            let isLast = index + 1 >= rows.blocks.count
-            for number in [labels.0, labels.1, isLast ? 1 : 0, block?.rowCount ?? 0] {
-                buffer.append(number: Int64(number))
-            }
-            if let block { buffer.append(bytes: block.bytes) }
-            block?.releasePages()
-            try send(kind, buffer.bytes, to: process)
+            try send(
+                kind, block, labels: labels, isLast: index + 1 >= rows.blocks.count, to: process)
         }
+    }
+
+    /// Sends one message of `Rows`.
+    func send(
+        _ kind: ExchangeMessage.Kind, _ block: RowBlock?, labels: (Int, Int), isLast: Bool,
+        to process: Int
+    ) throws {
+        buffer.reset()
+        for number in [labels.0, labels.1, isLast ? 1 : 0, block?.rowCount ?? 0] {
+            buffer.append(number: Int64(number))
+        }
+        if let block { buffer.append(bytes: block.bytes) }
+        block?.releasePages()
+        try send(kind, buffer.bytes, to: process)
     }
 
     func flush() throws {
-        guard !outgoing.isEmpty else { return }
-        defer {
-            outgoing = []
-            outgoingBytes = 0
+        for process in outgoing.keys.sorted() { try flush(to: process) }
+    }
+
+    private func flush(to process: Int) throws {
+        guard let bytes = outgoing.removeValue(forKey: process) else { return }
+        let receiver = members[process].id
+        let connection = processes.endpoint.take { [id] in
+            $0.ending(of: id) == nil ? $0.connection(to: receiver, for: bytes.count, of: id) : nil
         }
-        try checkEnding()
-        do { try processes.send(outgoing) { isCancelled() || hasEnded } } catch {
+        guard let connection else { return try checkEnding() }
+        let sender = processes.connections.sender(to: receiver)
+        sender?.enqueue(bytes, on: connection)
+        try sender?.awaitRoom {
             try checkEnding()
-            throw error
+            guard !isCancelled() else { throw HostError.interrupted }
         }
     }
 
-    /// Sends the message that ends the attempt. If it is lost, the receiver notices the gap.
+    /// Sends a message that needs no response, even if the attempt has ended. If it is lost, so is
+    /// the connection, and the receiver notices that.
     func sendLast(_ kind: ExchangeMessage.Kind, text: String, to receivers: some Sequence<Int>) {
-        let contents = Array(text.utf8).withUnsafeBufferPointer {
-            MessagePart.contents(kind, $0, of: id)
-        }
-        let deadline = ContinuousClock.now + .seconds(1)
-        try? processes.send(
-            receivers.flatMap { process in contents.map { (members[process], $0) } }
-        ) {
-            .now > deadline
+        var bytes: [UInt8] = []
+        Array(text.utf8).withUnsafeBufferPointer { PeerFrames.append(kind, $0, of: id, to: &bytes) }
+        for receiver in receivers.map({ members[$0].id }) {
+            let connection = processes.endpoint.take { [id] in
+                $0.connection(to: receiver, for: bytes.count, of: id)
+            }
+            guard let connection else { continue }
+            processes.connections.sender(to: receiver)?.enqueue(bytes, on: connection)
         }
     }
 
@@ -140,7 +156,20 @@ final class AttemptChannel: AttemptLink {
             repeat {
                 try checkEnding()
                 guard !isCancelled() else { throw HostError.interrupted }
-            } while processes.arrivals.wait(seconds: 0.1) { $0 > seen ? () : nil } == nil
+            } while processes.connections.arrivals.wait(seconds: 0.1) { $0 > seen ? () : nil }
+                == nil
+        }
+    }
+
+    /// Waits for all messages of one process's rows.
+    func receiveRows(_ kind: ExchangeMessage.Kind, from process: Int, into rows: StoredRows.Builder)
+        throws
+    {
+        var isLast = false
+        while !isLast {
+            let part = Rows(try responses(kind, from: [process])[0])
+            part.add(to: rows)
+            isLast = part.isLast
         }
     }
 

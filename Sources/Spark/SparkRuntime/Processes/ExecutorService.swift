@@ -13,17 +13,22 @@ package final class ExecutorService: Sendable {
         @Sendable (_ recipe: ArraySlice<UInt8>, _ modules: [String: ArraySlice<UInt8>])
         throws -> PlanReplay
 
+    /// Does this executor's part of a task of `ProcessTeam.run`.
+    package typealias Join = @Sendable (_ task: [UInt8], ProcessTeam) throws -> Void
+
     private let processes: JobProcesses
     private let environment: QueryEnvironment
     private let python: PythonPool
     private let replay: Replay
+    private let join: Join
     /// The attempt that has the local copies of each checkpoint.
     private let holders = Monitor<[String: AttemptID]>([:])
 
     package init(
         _ processes: JobProcesses, python: PythonPool, in environment: QueryEnvironment,
-        replay: @escaping Replay
+        join: @escaping Join, replay: @escaping Replay
     ) {
+        self.join = join
         self.python = python
         self.processes = processes
         self.environment = environment
@@ -31,7 +36,7 @@ package final class ExecutorService: Sendable {
     }
 
     package func serve(until isStopping: () -> Bool) {
-        // A driver can reach this process only through the cluster.
+        // A driver can find this process only through the cluster.
         environment.cluster.hasResponded = true
         while !isStopping() {
             let started = processes.endpoint.wait(seconds: 0.1) { endpoint -> [AttemptID]? in
@@ -51,8 +56,7 @@ package final class ExecutorService: Sendable {
     }
 
     private func channel(of id: AttemptID) -> AttemptChannel {
-        let driver = LaneLayout.Process(
-            id: id.driver, worker: "", name: "", partition: ProcessRoster.driverPartition)
+        let driver = LaneLayout.Process(id: id.driver, worker: "", name: "")
         return AttemptChannel(id, members: [driver], of: processes) { false }
     }
 
@@ -86,6 +90,9 @@ package final class ExecutorService: Sendable {
         }
         let message = try channel.wait { try channel.take(from: 0) }.expect(.prepare)
         let definition = try ProtoMessage<DefinitionField>(message.content[...])
+        if let task = definition.bytes(.team) {
+            return try join(Array(task), try ProcessTeam(joining: channel))
+        }
         let executor: QueryExecutor
         do {
             let modules = try definition.messages(.module, as: ProtoMapEntry.self).map {

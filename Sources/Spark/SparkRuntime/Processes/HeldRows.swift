@@ -39,9 +39,10 @@ extension LaneGroup {
     /// Lets every process store its own rows.
     /// - Returns: their results; nil if the rows are few, or if there is no plan.
     func store(
-        _ own: StoredRows, in query: QueryLanes, plan: QueryResult.Planner
+        _ own: StoredRows, in query: QueryLanes, plan: ([Int]) throws -> (any Write)?
     ) throws -> [[UInt8]]? {
-        guard reports.sum(of: \.heldBytes) > query.compiled.smallBytes, let write = try plan()
+        guard reports.sum(of: \.heldBytes) > query.compiled.smallBytes,
+            let write = try plan([own.count] + reports.map(\.heldRows))
         else { return nil }
 
         let description = try write.description()
@@ -60,14 +61,7 @@ extension LaneGroup {
         let all = StoredRows.Builder(types: own.types)
         try all.adopt(own)
         for holder in holders { try channel.send(.gather, to: holder) }
-        for holder in holders {
-            var isLast = false
-            while !isLast {
-                let part = AttemptChannel.Rows(try channel.responses(.results, from: [holder])[0])
-                part.add(to: all)
-                isLast = part.isLast
-            }
-        }
+        for holder in holders { try channel.receiveRows(.results, from: holder, into: all) }
         return try all.take()
     }
 }

@@ -5,15 +5,15 @@ internal import MillraceClientCore
 internal import MillraceProtocol
 internal import MillraceRuntime
 package import MillraceStreamCore
+internal import PeerSockets
 internal import SQLEngine
 internal import SQLValues
 internal import SparkWire
-internal import Synchronization
 
-/// This process's connection to the others of its job, through the topic `JOB.exchange`.
+/// This process's place among the others of its job.
 ///
-/// The *driver* runs the program. *Executors* run only lanes. Workers have no inbound port, so all
-/// messages pass through the brokers.
+/// The *driver* runs the program. *Executors* run only lanes. They find each other by their
+/// heartbeats in the topic `JOB.exchange`, and send all messages over direct connections.
 package final class JobProcesses: Sendable {
     /// What the worker has told the process.
     package struct Role: Sendable {
@@ -21,7 +21,8 @@ package final class JobProcesses: Sendable {
         /// The processes of the job, including the driver, when this one started.
         let count: Int
         /// Nil if the worker has no pool key.
-        package let key: [UInt8]?
+        let handover: PeerHandover?
+        package var hasKey: Bool { handover != nil }
 
         /// Takes the worker's variables. It is nil for a job with one process.
         package init?() {
@@ -29,11 +30,8 @@ package final class JobProcesses: Sendable {
             else { return nil }
             self.count = count
             isDriver = !Self.isExecutor
-            key = environmentVariable("MILLRACE_JOB_KEY_FD").flatMap { Int32($0) }.flatMap { pipe in
-                var key = [UInt8](repeating: 0, count: 32)
-                defer { close(pipe) }
-                return read(pipe, &key, 32) == 32 ? key : nil
-            }
+            handover = environmentVariable("MILLRACE_JOB_KEY_FD").flatMap { Int32($0) }
+                .flatMap(PeerHandover.init)
         }
 
         package static var isExecutor: Bool {
@@ -46,43 +44,39 @@ package final class JobProcesses: Sendable {
     private static let requestTimeout = Duration.seconds(3)
     /// How long after its start the driver lets a query wait for all executors.
     private static let startTime = Duration.seconds(10)
-    /// More executors than this share partitions, unless the driver has started with them.
-    private static let executorPartitionsMin = 7
+    private static let connectionWarningsMax = 8
 
     let role: Role
     let endpoint: Monitor<ExchangeEndpoint>
-    /// The endpoint's `changeCount` after the latest fetch. The threads of queries wait here, so
-    /// that a message does not wake those that wait for the endpoint.
-    let arrivals = Monitor(0)
-    let key: [UInt8]
+    let connections: PeerConnections
+    private let key: [UInt8]
     private let topic: String
     private let startedAt = ContinuousClock.now
-    /// Is held while records are numbered and handed over, which keeps their order.
-    private let sender = Mutex<(cluster: SparkCluster, producer: Producer?, seal: ExchangeSeal)?>(
-        nil)
     private let hasLeft = Monitor(false)
 
     /// - Returns: nil without a key.
     package init?(_ role: Role, job: String, build: ProcessHeartbeat.Build) {
-        guard let key = role.key else { return nil }
+        guard let handover = role.handover else { return nil }
         self.role = role
         topic = "\(job).exchange"
-        self.key = key
-        let heartbeat = ProcessHeartbeat(
+        key = handover.key
+        var heartbeat = ProcessHeartbeat(
             isDriver: role.isDriver, worker: environmentVariable("MILLRACE_WORKER") ?? "",
             name: StatusWriter.name(ofProcess: getpgrp()), build: build)
+        heartbeat.address = .init(host: handover.host, port: handover.port, route: handover.route)
         let roster = ProcessRoster(id: .random(in: 1 ... .max), heartbeat)
         endpoint = Monitor(ExchangeEndpoint(roster))
+        connections = PeerConnections(handover, endpoint)
     }
 
     /// Joins the job's processes in the background.
     package func start(in cluster: SparkCluster) {
-        sender.withLock { $0 = (cluster, nil, ExchangeSeal(key: key)) }
+        if role.isDriver { DriverSteps.start() }
+        spawn("peer-listener", cluster) { [connections] in connections.acceptAll() }
         spawn("heartbeats", cluster) { [self] in
             let own = try Self.withShortTimeouts(cluster)
             if role.isDriver { retry("prepare", own) { try prepareTopic(own) } }
-            follow(ProcessRoster.heartbeatPartition, cluster)
-            if role.isDriver { follow(ProcessRoster.driverPartition, cluster) }
+            spawn("exchange", cluster) { [self] in try readHeartbeats(cluster) }
             try sendHeartbeats(own, cluster)
         }
     }
@@ -134,9 +128,8 @@ package final class JobProcesses: Sendable {
 
     private func prepareTopic(_ cluster: SparkCluster) throws {
         let client = TopicClient(cluster, timeout: .seconds(10)) { false }
-        let wanted = Int32(2 + min(max(role.count - 1, Self.executorPartitionsMin), 255))
-        try client.createMissing(TopicPolicy.exchange(topic).newTopic(partitions: wanted))
-        // The readers delete records, so a user's topic of this name must be left alone.
+        try client.createMissing(TopicPolicy.exchange(topic).newTopic(partitions: 1))
+        // A user's topic of this name must be left alone.
         let configs = try client.call { [topic] in try await $0.describeConfigs(of: .topic(topic)) }
         guard
             configs.contains(where: { $0.name == "max.message.bytes" && $0.value == "\(64 << 20)" })
@@ -146,38 +139,26 @@ package final class JobProcesses: Sendable {
                 "no job has created it, or its max.message.bytes was changed; delete it, or give "
                     + "the job another name")
         }
-        if client.metadata[topic]?.partitions.count ?? 0 < wanted {
-            // Without the permission, executors share the partitions that exist.
-            _ = try? client.call { [topic] in try await $0.createPartitions(topic, count: wanted) }
-        }
-        let count = Int32(try client.describe([topic]).count)
-        guard count > ProcessRoster.driverPartition + 1 else {
-            throw SparkError(.runtime, "it has only \(count) partitions; delete it")
-        }
-        endpoint.update { $0.roster.partitions = count }
     }
 
-    private func follow(_ index: Int32, _ cluster: SparkCluster) {
-        spawn("exchange-\(index)", cluster) { [self] in
-            let takesHeartbeats = index == ProcessRoster.heartbeatPartition
-            try ExchangeReader(
-                NamedPartition(topic, index), in: cluster,
-                settings: try Self.shortTimeoutSettings(of: cluster),
-                into: ExchangeInbox(of: self, takesHeartbeats: takesHeartbeats)
-            )
-            .run {
-                endpoint.update {
-                    if takesHeartbeats { $0.roster.isListening = true }
-                    if !takesHeartbeats { $0.roster.own.partition = index }
-                    $0.roster.wantsHeartbeat = true
-                }
-            }
+    private func readHeartbeats(_ cluster: SparkCluster) throws {
+        let seal = HeartbeatSeal(key: key)
+        let reader = try HeartbeatReader(
+            NamedPartition(topic, 0), in: cluster,
+            settings: try Self.shortTimeoutSettings(of: cluster))
+        reader.run {
+            endpoint.update { $0.roster.isListening = true }
+        } receive: { record in
+            guard let (envelope, content) = seal.open(record),
+                let heartbeat = try? ProcessHeartbeat.read(content)
+            else { return endpoint.take { $0.drop() } }
+            connections.update { $0.note(heartbeat, in: envelope) }
+            connections.followRoster()
         }
     }
 
     private static func producer(for cluster: SparkCluster) throws -> Producer {
-        var settings = ProducerSettings.forQuery(batchBytes: 1 << 20)
-        settings.requestBytes = 4 << 20
+        var settings = ProducerSettings.forQuery(batchBytes: 64 << 10)
         settings.deliveryTimeout = .seconds(30)
         settings.requestTimeoutMs = Int32(requestTimeout / .milliseconds(1))
         let client = try shortTimeoutSettings(of: cluster)
@@ -189,28 +170,19 @@ package final class JobProcesses: Sendable {
     /// Sends one heartbeat at a time, so no timeout advances while the partition is unavailable.
     private func sendHeartbeats(_ own: SparkCluster, _ cluster: SparkCluster) throws {
         let producer = try Self.producer(for: cluster)
-        let seal = ExchangeSeal(key: key)
-        endpoint.wait {
-            $0.roster.isListening && (!role.isDriver || $0.roster.process != nil) ? () : nil
-        }
+        let seal = HeartbeatSeal(key: key)
+        endpoint.wait { $0.roster.isListening ? () : nil }
         var due = ContinuousClock.now
-        var isFollowing = role.isDriver
         var dropped = 0
         while true {
             _ = endpoint.wait(seconds: (due - .now) / .seconds(1)) {
-                $0.roster.wantsHeartbeat || !isFollowing && $0.roster.offeredPartition != nil
-                    ? () : nil
-            }
-            if !isFollowing, let offered = endpoint.read(\.roster.offeredPartition) {
-                isFollowing = true
-                follow(offered, cluster)
+                $0.roster.wantsHeartbeat ? () : nil
             }
             let isTick = .now >= due
             if isTick { due = .now + Self.heartbeatInterval }
             let (envelope, heartbeat) = endpoint.update { $0.makeHeartbeat(isTick: isTick) }
             let record = ProducerRecord(
-                topic: topic, partition: ProcessRoster.heartbeatPartition,
-                value: try seal.seal(try heartbeat.json, in: envelope))
+                topic: topic, partition: 0, value: try seal.seal(try heartbeat.json, in: envelope))
             do { _ = try wait { try await producer.send(record) } } catch {
                 own.notice("cannot write to topic \(topic): \(SparkError(running: error).message)")
                 if role.isDriver { retry("prepare", own) { try prepareTopic(own) } }
@@ -223,30 +195,6 @@ package final class JobProcesses: Sendable {
                         + "write to it, and that all workers have the same pool key")
             }
             dropped = heartbeat.dropped
-        }
-    }
-
-    // MARK: Messages
-
-    /// Numbers, encrypts and hands over records. It waits only while the buffer is full.
-    func send(
-        _ contents: [(to: LaneLayout.Process, bytes: [UInt8])], unless isCancelled: () -> Bool
-    )
-        throws
-    {
-        try sender.withLock { sender in
-            guard let (cluster, _, seal) = sender else { return }
-            let producer = try sender?.producer ?? Self.producer(for: cluster)
-            sender?.producer = producer
-            let envelopes = endpoint.take { endpoint in
-                contents.map { endpoint.envelope(to: $0.to.id) }
-            }
-            let records = try zip(contents, envelopes).map {
-                ProducerRecord(
-                    topic: topic, partition: $0.to.partition, value: try seal.seal($0.bytes, in: $1)
-                )
-            }
-            try wait(unless: isCancelled) { try await producer.enqueue(records) }
         }
     }
 
@@ -273,16 +221,26 @@ package final class JobProcesses: Sendable {
     /// Why some executors get no lanes.
     var warnings: [String] {
         let (own, refused) = endpoint.read { ($0.roster.own, $0.roster.refusals) }
-        return Set(
-            refused.map { other in
-                let (name, theirs, ours) =
-                    other.build.millrace == own.build.millrace
-                    ? ("Python", other.build.python, own.build.python)
-                    : ("Millrace", other.build.millrace, own.build.millrace)
-                return "worker \(other.worker) runs no lanes, because it has \(name) \(theirs) and "
-                    + "the driver on worker \(own.worker) has \(ours); install the same version on "
-                    + "all workers"
+        let versions = refused.map { other in
+            let (name, theirs, ours) =
+                other.build.millrace == own.build.millrace
+                ? ("Python", other.build.python, own.build.python)
+                : ("Millrace", other.build.millrace, own.build.millrace)
+            return "worker \(other.worker) runs no lanes, because it has \(name) \(theirs) and "
+                + "the driver on worker \(own.worker) has \(ours); install the same version on "
+                + "all workers"
+        }
+        return connectionWarnings + Set(versions).sorted()
+    }
+
+    private var connectionWarnings: [String] {
+        let all = endpoint.read(\.roster.blocked).compactMap { sender, receiver, cause in
+            receiver.address.map {
+                "worker \(sender.worker) cannot connect to port \($0.port) of worker "
+                    + "\(receiver.worker) at \($0.host) (\(cause)), so one of them runs no "
+                    + "lanes; open that port between the workers, or set millrace.worker.listener"
             }
-        ).sorted()
+        }
+        return Array(Set(all).sorted().prefix(Self.connectionWarningsMax))
     }
 }

@@ -31,6 +31,8 @@ struct QueryTask: StatusRecord {
     var order: Int?
     var columns: [Int]?
     var sink: Sink?
+    /// Set if the processes exchange their results before they write them.
+    var route: WriteRoute?
     var state: StateHome?
     var lanes = 1
     var fingerprint = ""
@@ -40,13 +42,15 @@ struct QueryTask: StatusRecord {
     /// Set for a batch query.
     var pushdown: StorePushdown.Outcome?
 
-    static let orders: [RowOrder.Need] = [.none, .rows, .groups, .all, .oneLane]
+    static let orders: [RowOrder.Need] = [.none, .loose, .rows, .groups, .all, .oneLane]
 }
 
 /// The body of `.prepare`.
 enum DefinitionField: Int, ProtoField {
     case task = 1
     case recipe, relation, part, module
+    /// The only field for a `ProcessTeam`.
+    case team
 }
 
 extension QueryProvenance {
@@ -143,4 +147,6 @@ struct ExecutorReport: Codable {
     var writtenBytes: Int?
     /// The broadcasts of a stage that it must be sent.
     var missingBroadcasts: [Int]?
+    /// The inputs of a stage of which it holds a part.
+    var heldSets: [Int]?
 }

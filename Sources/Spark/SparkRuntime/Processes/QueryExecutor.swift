@@ -69,7 +69,11 @@ final class QueryExecutor {
             for: [:], settings: settings, in: environment, isCancelled: isCancelled)
         states = task.state.map { LaneStates($0, of: compiled, client: client, in: environment) }
         writer = try ExecutorWriter(task, fields: relation.fields, states: states, context)
-        stage = task.stage.map { StageTasks($0, python, resources: settings.resources) }
+        stage = task.stage.map {
+            StageTasks(
+                $0, of: channel.id.driver, python, resources: settings.resources,
+                isAlive: channel.isAlive)
+        }
         splits = SplitInputs(of: compiled, requests: pushdown?.requests ?? [:], context)
         self.context = context
         self.task = task
@@ -126,13 +130,15 @@ final class QueryExecutor {
                 compiled, lanes: task.lanes, own: layout.lanes(of: own), in: environment,
                 isCancelled: isCancelled)
         let rounds = SharedRounds(
-            query, layout: layout, own: own, channel: channel, sink: writer.sink)
+            query, layout: layout, own: own, channel: channel, sink: writer.sink, route: task.route)
         loaded = (query, rounds)
 
         try states?.follow(layout.followed(by: own))
         try writer.prepare()
 
-        let report = ExecutorReport(loads: query.loads, missingBroadcasts: stage?.missingBroadcasts)
+        let report = ExecutorReport(
+            loads: query.loads, missingBroadcasts: stage?.missingBroadcasts,
+            heldSets: stage?.heldSets)
         try channel.send(.loaded, value: report, to: [0])
     }
 
@@ -151,7 +157,9 @@ final class QueryExecutor {
         case .begin:
             let command: BeginCommand = try message.value()
             rounds.held = command.holdsFrom.map {
-                HeldRows(types: rounds.resultTypes, after: $0, pool: environment.resources.pool)
+                HeldRows(
+                    types: rounds.resultTypes, after: rounds.route == nil ? $0 : 0,
+                    pool: environment.resources.pool)
             }
             try query.begin(command)
         case .split:
@@ -170,11 +178,18 @@ final class QueryExecutor {
             let part = AttemptChannel.Rows(message)
             let topic = compiled.plan.inputTopics[part.labels.1]
             guard let rows = try gather(part, types: query.types(of: topic)) else { return }
-            set(stage?.input(rows, in: query) ?? query.input(rows, of: topic), of: part.labels.0)
+            let lane = part.labels.0
+            set(stage?.input(rows, of: lane, in: query) ?? query.input(rows, of: topic), of: lane)
+        case .move:
+            let order: BlockMoves = try message.value()
+            stage?.moved = try order.run(in: rounds, budget: query.memoryBytes)
         case .round:
             defer { inputs = [] }
             try rounds.lanes.follow(message, inputs: inputs)
-            _ = try rounds.finish { rows, _ in try writer.add(rows) }
+            _ = try rounds.finish { rows, retracted in
+                guard rounds.route != nil else { return try writer.add(rows) }
+                _ = try rounds.held?.keep(rows, retracting: retracted)
+            }
             query.watchMemory()
             try states?.changes.checkStorage()
         default:

@@ -1,3 +1,4 @@
+internal import Glibc
 internal import MillraceStreamCore
 internal import MillraceStreams
 internal import QueryHost
@@ -15,6 +16,7 @@ final class QuerySpread {
     }
 
     private static let lossesMax = 4
+    private static let retryDelay = Duration.seconds(1)
     /// Executors that start together join in one step.
     private static let joinDelay = Duration.seconds(2)
 
@@ -39,6 +41,9 @@ final class QuerySpread {
     }
 
     func laneCount(_ resources: ResourceSettings) -> Int { processes.laneCount(resources) }
+
+    /// The driver and the executors that can run lanes now.
+    var processCount: Int { processes.endpoint.read(\.roster.executors.count) + 1 }
 
     func keepInDriver() { isRefused = true }
 
@@ -77,6 +82,9 @@ final class QuerySpread {
         }
         status.repeatedTriggers += 1
         cluster.notice("\(loss); the affected queries continue from their last commits")
+        // The heartbeats that tell which connections are left can arrive after the loss.
+        let deadline = ContinuousClock.now + Self.retryDelay * max(count - 1, 0)
+        while .now < deadline, !isCancelled() { usleep(50_000) }
     }
 
     func didCommit() { losses = nil }
@@ -107,7 +115,8 @@ final class QuerySpread {
         }
         try states?.follow(layout.followed(by: 0))
         query.group = LaneGroup(
-            SharedRounds(query, layout: layout, own: 0, channel: channel, sink: sink),
+            SharedRounds(
+                query, layout: layout, own: 0, channel: channel, sink: sink, route: task.route),
             reports: reports, callsPython: compiled.callsPython)
         status.processes = layout.processes.count
         status.standbys = Set(layout.standbys.joined().map { layout.processes[$0].worker }).sorted()
@@ -120,27 +129,21 @@ final class QuerySpread {
         -> (AttemptChannel, [[Int64]])?
     {
         guard !isRefused else { return nil }
-        let available = processes.awaitExecutors(unless: isCancelled)
-        processes.warnings.forEach(cluster.warn)
-        known = Set(available.map(\.id))
-        guard !available.isEmpty, let own = processes.endpoint.read(\.roster.process) else {
-            return nil
-        }
+        let available = findExecutors()
+        guard !available.isEmpty else { return nil }
         if available.count >= task.lanes, task.outputMode != nil {
             cluster.warn(
                 "a query has \(counted(task.lanes, "lane")), so it cannot use all "
                     + "\(available.count + 1) processes; run `millrace job rescale \(cluster.name) "
                     + "--lanes N`")
         }
-        let chosen = Array(Self.byWorker(available, after: own).prefix(task.lanes - 1))
+        let chosen = Array(available.prefix(task.lanes - 1))
         guard !chosen.isEmpty else { return nil }
         guard let definition = try compiled.provenance?.definition(of: compiled, task) else {
             refuse("the other processes cannot repeat its plan")
             return nil
         }
-        let id = processes.endpoint.update { $0.open(with: chosen.map(\.id)) }
-        let channel = AttemptChannel(
-            id, members: [own] + chosen, of: processes, isCancelled: isCancelled)
+        let channel = open(with: chosen)
         let executors = Array(1...chosen.count)
         for executor in executors { try channel.send(.prepare, bytes: definition, to: executor) }
         let responses: [PreparedResponse] = try channel.responses(.prepared, from: executors).map {
@@ -152,6 +155,29 @@ final class QuerySpread {
             return nil
         }
         return (channel, responses.map(\.copies))
+    }
+
+    /// Starts an attempt without a query.
+    /// - Parameter size: Chooses the number of processes, given how many there are.
+    func open(size: (Int) throws -> Int) rethrows -> AttemptChannel? {
+        let available = findExecutors()
+        let chosen = Array(available.prefix(max(try size(available.count + 1) - 1, 0)))
+        return chosen.isEmpty ? nil : open(with: chosen)
+    }
+
+    private func open(with executors: [LaneLayout.Process]) -> AttemptChannel {
+        let (own, id) = processes.endpoint.update {
+            ($0.roster.process, $0.open(with: executors.map(\.id)))
+        }
+        return AttemptChannel(
+            id, members: [own] + executors, of: processes, isCancelled: isCancelled)
+    }
+
+    private func findExecutors() -> [LaneLayout.Process] {
+        let available = processes.awaitExecutors(unless: isCancelled)
+        processes.warnings.forEach(cluster.warn)
+        known = Set(available.map(\.id))
+        return Self.byWorker(available, after: processes.endpoint.read(\.roster.process))
     }
 
     /// Puts one process of each worker first.

@@ -6,8 +6,8 @@ internal import SQLValues
 internal import SparkWire
 
 /// Ends the rounds of one process of a query, and moves the results to the process that writes
-/// them: the driver, the executor that has computed them or, for a Kafka sink, the only writer of
-/// each record's partition.
+/// them: the driver, the executor that has computed them, or the only writer of each row's key or
+/// partition.
 final class SharedRounds {
     /// What the rows of a `.results` message are.
     private enum Content: Int { case added, retracted, panel }
@@ -17,16 +17,20 @@ final class SharedRounds {
     /// Set in an executor that may write its own results.
     var held: HeldRows?
     private let results: [(lane: Int, rows: ResultRows)]
+    let route: WriteRoute?
     private let sink: KafkaSink?
     /// The results of the current round that stay in this process.
     private var kept: [(lane: Int, content: Content, rows: StoredRows)] = []
 
     /// - Parameter sink: Set if every process writes to it.
     init(
-        _ query: QueryLanes, layout: LaneLayout, own: Int, channel: AttemptChannel, sink: KafkaSink?
+        _ query: QueryLanes, layout: LaneLayout, own: Int, channel: AttemptChannel,
+        sink: KafkaSink?, route: WriteRoute?
     ) {
         lanes = SpreadLanes(
-            query.driven, layout: layout, own: own, link: channel, sharesResults: sink != nil)
+            query.driven, layout: layout, own: own, link: channel,
+            sharesResults: sink != nil || route != nil)
+        self.route = route
         self.channel = channel
         self.sink = sink
         results = zip(query.driven.all, query.operators).compactMap { lane, operators in
@@ -51,12 +55,19 @@ final class SharedRounds {
         for (lane, rows) in results where rows.added.count > 0 || rows.retracted.count > 0 {
             let added = try rows.added.take()
             let retracted = try rows.retracted.take()
-            if try held?.keep(added, retracting: retracted) == true { continue }
-            let parts = try sink?.route(added, among: lanes) ?? [added]
+            if route == nil, try held?.keep(added, retracting: retracted) == true { continue }
+            let count = lanes.layout.processes.count
+            let parts =
+                try route?.divide(added, among: count) ?? sink?.route(added, among: lanes) ?? [
+                    added
+                ]
             for (process, part) in parts.enumerated() {
                 try pass(part, .added, of: lane, to: process)
             }
-            try pass(retracted, .retracted, of: lane, to: 0)
+            let removed = try route?.divide(retracted, among: count) ?? [retracted]
+            for (process, part) in removed.enumerated() {
+                try pass(part, .retracted, of: lane, to: process)
+            }
         }
         guard lanes.own != 0, !lanes.driven.records.isEmpty else { return receivers }
         let records = lanes.driven.records.map { record in

@@ -11,6 +11,8 @@ package final class BlockSet: Sendable {
     /// Bytes that stay valid as long as this value.
     package struct Block: Sendable {
         fileprivate let owner: RowBlock
+        /// The task that has written it.
+        let task: Int
         /// Any thread may read them: they never change, and `owner` keeps them allocated.
         nonisolated(unsafe) let bytes: Bytes
 
@@ -94,7 +96,8 @@ package final class BlockSet: Sendable {
             for _ in 0..<owner.rowCount {
                 let task = Int(reader.integer() ?? 0)
                 let partition = Int(reader.integer() ?? 0)
-                try body(task, partition, Block(owner: owner, bytes: reader.bytes() ?? .empty))
+                let block = Block(owner: owner, task: task, bytes: reader.bytes() ?? .empty)
+                try body(task, partition, block)
             }
         }
     }

@@ -6,6 +6,7 @@ internal import SQLEngine
 internal import SQLPython
 internal import SQLValues
 internal import SparkWire
+internal import Synchronization
 
 /// Runs the tasks of a stage in the lanes of one process.
 final class StageTasks {
@@ -14,6 +15,31 @@ final class StageTasks {
         var broadcasts: [String]
         /// An executor keeps these broadcasts for later stages.
         var live: [String]
+        /// The numbers of the sets that it reads from executors, and of the one that they keep.
+        var inputs: [Int]
+        var output: Int?
+        var partitions: Int?
+        var inUse: HeldSets.InUse
+    }
+
+    /// The set of which an executor keeps its part.
+    private final class Output: Sendable {
+        let name: HeldSets.Name
+        let partitions: Int
+        let budget: Int
+        /// This much still goes to the driver, so that a small set depends on no executor.
+        private let passedBytesMax: Atomic<Int>
+
+        init(_ name: HeldSets.Name, partitions: Int, _ resources: ResourceSettings) {
+            self.name = name
+            self.partitions = partitions
+            budget = resources.memoryBytes
+            passedBytesMax = Atomic(resources.splitBytes / 2)
+        }
+
+        func keeps(_ bytes: Int) -> Bool {
+            passedBytesMax.subtract(bytes, ordering: .relaxed).newValue < 0
+        }
     }
 
     /// The blocks that a task writes, as the rows of the stage's scan.
@@ -25,8 +51,11 @@ final class StageTasks {
         private let inputs: [[BlockSet.Block]]
         /// The next block of each input.
         private var positions: [Int]
+        private let set: Output?
+        private var held: BlockSet.Builder?
 
-        init(_ number: Int, _ call: TaskRunner.Call, inputs: [[BlockSet.Block]]) {
+        init(_ number: Int, _ call: TaskRunner.Call, inputs: [[BlockSet.Block]], set: Output?) {
+            self.set = set
             self.number = number
             self.call = call
             self.inputs = inputs
@@ -34,12 +63,27 @@ final class StageTasks {
         }
 
         func read(into output: BatchBuilder) throws -> Bool {
-            try call.advance(input: append) { target, bytes in
+            func emit(_ target: Int, _ bytes: Bytes) {
                 let row = output.addRow(RowDetails())
                 output.columns[0].set(row, integer: Int64(number))
                 output.columns[1].set(row, integer: Int64(target))
                 output.columns[2].set(row, copying: bytes)
             }
+            let continues = try call.advance(input: append) { target, bytes in
+                guard target >= 0, let set, set.keeps(bytes.count) else {
+                    return emit(target, bytes)
+                }
+                held = held ?? BlockSet.Builder(budget: set.budget)
+                held?.add(bytes, to: target, task: number)
+            }
+            guard !continues, let set,
+                let blocks = try held.take()?.finish(partitions: set.partitions)
+            else { return continues }
+            HeldSets.add(blocks, to: set.name)
+            withUnsafeBytes(of: blocks.byteCount) {
+                emit(heldPartition, $0.assumingMemoryBound(to: UInt8.self))
+            }
+            return false
         }
 
         /// - Parameter wanted: Twice the input's number, plus 1 to start at its first block.
@@ -65,10 +109,17 @@ final class StageTasks {
     private static let received = Monitor<[String: BlockSet]>([:])
     /// The partition of the blocks that describe an encoded task.
     private static let descriptionPartition = -1
+    /// The partition of the block that tells how many bytes of a task an executor has kept.
+    static let heldPartition = -2
 
     private let runner: TaskRunner
     private var broadcasts: [BlockSet?]
     private var names: [String] = []
+    private var output: Output?
+    /// The stage's inputs of which this executor holds a part.
+    private(set) var heldSets: [Int] = []
+    /// What other executors have sent for the next round, by lane.
+    var moved: [Int: [[BlockSet.Block]]] = [:]
     /// The first error, which ends the other tasks.
     private let failure = Monitor<SparkError?>(nil)
 
@@ -88,7 +139,7 @@ final class StageTasks {
         let inputs = broadcasts.map { $0?.partitions.first ?? [] } + own
         let topic = query.compiled.plan.inputTopics[0]
         let isStopped = query.isCancelled
-        return { [runner, failure] lane in
+        return { [runner, failure, output] lane in
             let isCancelled = { isStopped() || failure.read { $0 != nil } }
             do {
                 guard !isCancelled() else { throw HostError.interrupted }
@@ -96,7 +147,7 @@ final class StageTasks {
                     try runner.start($0, isCancelled: isCancelled)
                 }
                 _ = try lane.scan(of: topic, as: ScanOutput.self)?.read(
-                    Reader(number, call, inputs: inputs), count: .max, in: lane,
+                    Reader(number, call, inputs: inputs, set: output), count: .max, in: lane,
                     isCancelled: isCancelled)
             } catch {
                 let own = SparkError(running: isStopped() ? HostError.interrupted : error)
@@ -111,13 +162,21 @@ final class StageTasks {
     // MARK: Executors
 
     /// The tasks of an executor, with the broadcasts that it already has.
-    convenience init(_ stage: Definition, _ python: PythonPool, resources: ResourceSettings) {
+    convenience init(
+        _ stage: Definition, of driver: RunID, _ python: PythonPool, resources: ResourceSettings,
+        isAlive: (RunID) -> Bool
+    ) {
         let known = Self.received.update { received in
             received = received.filter { stage.live.contains($0.key) }
             return stage.broadcasts.map { received[$0] }
         }
         self.init(python, resources: resources, broadcasts: known)
         names = stage.broadcasts
+        HeldSets.keep(stage.inUse, of: driver, isAlive: isAlive)
+        heldSets = stage.inputs.filter { HeldSets[.init(driver: driver, number: $0)] != nil }
+        output = stage.output.map {
+            Output(.init(driver: driver, number: $0), partitions: stage.partitions ?? 0, resources)
+        }
     }
 
     var missingBroadcasts: [Int] { broadcasts.indices.filter { broadcasts[$0] == nil } }
@@ -141,7 +200,7 @@ final class StageTasks {
             part.withUnsafeBufferPointer { result.add($0, to: descriptionPartition, task: number) }
         }
         for (index, input) in inputs.enumerated() {
-            for block in input { block.withBytes { result.add($0, to: index, task: number) } }
+            for block in input { block.withBytes { result.add($0, to: index, task: block.task) } }
             // An empty block keeps the place of an input without any.
             if input.isEmpty { result.add(.empty, to: index, task: number) }
         }
@@ -149,18 +208,19 @@ final class StageTasks {
     }
 
     /// Returns what runs an encoded task in a lane.
-    func input(_ rows: StoredRows, in query: QueryLanes) -> DrivenLanes.Input {
+    func input(_ rows: StoredRows, of lane: Int, in query: QueryLanes) -> DrivenLanes.Input {
         var number = 0
         var description = [ArraySlice<UInt8>]()
         var inputs = [[BlockSet.Block]]()
         BlockSet.forEach(in: rows) { task, partition, block in
-            number = task
             guard partition != Self.descriptionPartition else {
+                number = task
                 return description.append(ArraySlice(block.bytes))
             }
             while inputs.count <= partition { inputs.append([]) }
             if !block.bytes.isEmpty { inputs[partition].append(block) }
         }
+        inputs = BlockMoves.merge(inputs, moved.removeValue(forKey: lane))
         return input(number, description, inputs, in: query)
     }
 }

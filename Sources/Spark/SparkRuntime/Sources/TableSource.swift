@@ -125,7 +125,8 @@ package protocol BatchSink: AnyObject, Sendable {
     /// Whether `plan` may return a write.
     var isShared: Bool { get }
     /// Takes the place of `write` if several processes have rows, as in `QueryResult.Planner`.
-    func plan(batchID: Int64) throws -> (any Write)?
+    func plan(batchID: Int64, rows: [Int]) throws -> (any Write)?
+    func route() throws -> WriteRoute?
     /// Takes the results of the last plan.
     /// - Returns: false if the sink must get the rows through `write` after all.
     func commit(_ results: [[UInt8]], batchID: Int64) throws -> Bool
@@ -143,7 +144,8 @@ extension BatchSink {
     package var repeatsBatchOfSpark: Bool { false }
     package var interval: Duration? { nil }
     package var isShared: Bool { false }
-    package func plan(batchID: Int64) throws -> (any Write)? { nil }
+    package func plan(batchID: Int64, rows: [Int]) throws -> (any Write)? { nil }
+    package func route() throws -> WriteRoute? { nil }
     package func commit(_ results: [[UInt8]], batchID: Int64) throws -> Bool { false }
     package func commitNote() throws -> [UInt8]? { nil }
     package func didCommit(batchID: Int64) throws {}

@@ -65,7 +65,8 @@ final class LoadedLanes {
         guard let spread else { return query = try loadOwn(nil) }
         let task = QueryTask(
             outputMode: compiled.query.settings.outputMode?.rawValue, columns: output.columns,
-            sink: output.task, state: states?.home, lanes: count)
+            sink: output.task, route: output.isShared ? try output.external?.route() : nil,
+            state: states?.home, lanes: count)
         query = try spread.load(
             compiled, task, states: states, ends: restore.ends, sink: output.sharedSink,
             loadOwn: loadOwn)

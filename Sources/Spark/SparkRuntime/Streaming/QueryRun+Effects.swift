@@ -180,13 +180,18 @@ extension QueryRun {
         try output.discard()
 
         let before = sources.rowCounts(in: query)
-        try query.run(
-            .trigger, feeds: sources.feeds(of: log), receive: output.append,
-            didRun: { try passOnRecords(of: query, loaded?.states) }
-        ) { action in
-            switch action {
-            case .begin: try begin(query)
-            case .report: try report(query, &work.progress)
+        let local = sources.others.first { !$0.source.isShared && !compiled.callsPython }
+        let step: DriverSteps.Step? =
+            local.map { .source($0.source.name) } ?? (query.group == nil ? .query : nil)
+        try DriverSteps.measure(step) {
+            try query.run(
+                .trigger, feeds: sources.feeds(of: log), receive: output.append,
+                didRun: { try passOnRecords(of: query, loaded?.states) }
+            ) { action in
+                switch action {
+                case .begin: try begin(query)
+                case .report: try report(query, &work.progress)
+                }
             }
         }
         work.progress.setRows(zip(sources.rowCounts(in: query), before).map(-))

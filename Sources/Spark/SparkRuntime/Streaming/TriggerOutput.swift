@@ -44,7 +44,7 @@ final class TriggerOutput {
         case .external(let sink):
             description = sink.description
             external = sink
-            isShared = sink.isShared && mode == .append
+            isShared = sink.isShared && mode != .complete
             needsRepeatedBatches = sink.needsRepeatedBatches
             callback = (
                 StoredRows.Builder(types: fields.map(\.type)),
@@ -107,10 +107,13 @@ final class TriggerOutput {
         if let callback {
             let own = try callback.rows.take()
             let results = try query.group?.store(own, in: query) {
-                try external?.plan(batchID: batch.next)
+                try external?.plan(batchID: batch.next, rows: $0)
             }
             if try results.flatMap({ try external?.commit($0, batchID: batch.next) }) != true {
-                try callback.call(batch, try query.group?.gathered(after: own) ?? own)
+                // The stages of a context use the executors.
+                try DriverSteps.measure(context == nil ? .sink(description) : nil) {
+                    try callback.call(batch, try query.group?.gathered(after: own) ?? own)
+                }
             }
         }
         if rowCount > 0 { hasDeliveredRows = true }

@@ -18,7 +18,8 @@ extension PlanExecution {
             partitionBy: request.strings(.partitioningColumns),
             division: (parts.count, parts.key == .number),
             threads: session.querySettings.resources.threadCount, in: session.data.fileSession)
-        write.isDivisible = parts.isOpen
+        write.isOpen = parts.isOpen
+        write.isDivisible = parts.key != .run
         write.isStopping = { [operation] in operation.isCancelled }
 
         let path = request.string(.path) ?? options["path"] ?? ""
@@ -80,7 +81,8 @@ extension StreamingQuery.Sink {
             partitionBy: request.strings(.partitioningColumnNames),
             division: (parts.count, parts.key == .number),
             threads: session.querySettings.resources.threadCount, in: session.data.fileSession)
-        write.isDivisible = parts.isOpen
+        write.isOpen = parts.isOpen
+        write.isDivisible = parts.key != .run
         return .external(try FileStreamSink(write))
     }
 }

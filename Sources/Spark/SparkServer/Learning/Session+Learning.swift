@@ -7,17 +7,26 @@ internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire
 
-extension Session: LearningSession {
-    var trainingLimits: TrainingLimits {
-        let resources = querySettings.resources
-        let isCancelled = RequestScope.current?.isCancelled
-        return TrainingLimits(memoryBytes: resources.memoryBytes) {
-            if isCancelled?() == true { throw Operation.cancelled }
-        } runEach: { count, body in
+extension TrainingLimits {
+    init(_ resources: ResourceSettings, _ checkCancellation: @escaping @Sendable () throws -> Void)
+    {
+        self.init(memoryBytes: resources.memoryBytes, checkCancellation: checkCancellation) {
+            count, body in
             LaneThreads(threads: min(count, resources.threadCount)).run(count, isLarge: true, body)
         }
     }
+}
 
+extension Session: LearningSession {
+    var trainingLimits: TrainingLimits {
+        let isCancelled = RequestScope.current?.isCancelled
+        return TrainingLimits(querySettings.resources) {
+            if isCancelled?() == true { throw Operation.cancelled }
+        }
+    }
+
+    var queryEnvironment: QueryEnvironment { server.queries }
+    var resources: ResourceSettings { querySettings.resources }
     var fileSession: FileSession { data.fileSession }
 
     func table(of relation: ProtoMessage<Proto.Relation>) throws(SparkError) -> PlanTable {

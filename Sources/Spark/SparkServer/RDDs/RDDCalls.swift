@@ -10,7 +10,7 @@ internal import Synchronization
 /// The block sets of a session, by the numbers that Python knows them by.
 final class BlockSets: Sendable {
     private struct State {
-        var sets: [Int: BlockSet] = [:]
+        var sets: [Int: StoredSet] = [:]
         var lastNumber = 0
     }
 
@@ -18,7 +18,9 @@ final class BlockSets: Sendable {
     let prefix = Uuid.random().standardText
     private let state = Mutex(State())
 
-    func add(_ set: BlockSet) -> Int {
+    func add(_ blocks: BlockSet) -> Int { add(StoredSet(blocks)) }
+
+    func add(_ set: StoredSet) -> Int {
         state.withLock {
             $0.lastNumber += 1
             $0.sets[$0.lastNumber] = set
@@ -26,7 +28,7 @@ final class BlockSets: Sendable {
         }
     }
 
-    func set(_ number: Int) throws(SparkError) -> BlockSet {
+    func set(_ number: Int) throws(SparkError) -> StoredSet {
         guard let set = state.withLock({ $0.sets[number] }) else {
             throw SparkError(.runtime, "the data of this RDD or broadcast was released")
         }
@@ -60,6 +62,8 @@ struct RDDCalls {
         var tasks: [[[Int]]]?
         var live: [Int]?
         var maybeSlow: Bool?
+        /// Whether the driver needs the set of a stage anyway.
+        var isLocal: Bool?
         var threads: Int?
         /// For `divide` and `split`, the size above which a partition is divided further.
         var partitionBytes: Int?
@@ -124,7 +128,7 @@ struct RDDCalls {
         switch action {
         case "put": return Reply(set: sets.add(try upload(partitions: count ?? 1)))
         case "join":
-            return Reply(set: sets.add(BlockSet(joining: try (header.sets ?? []).map(sets.set))))
+            return Reply(set: sets.add(BlockSet(joining: try (header.sets ?? []).map(whole))))
         case "stage": return try runStage(storing: count)
         case "partitions": return Reply(count: try partitionedFrame().count)
         case "divide": return try divide()
@@ -132,7 +136,7 @@ struct RDDCalls {
         case "read": return try read()
         case "frame":
             let schema = try SparkField(dataType: try ProtoMessage(parts.first ?? [])).fields
-            let set = try sets.set(header.sets?.first ?? 0)
+            let set = try whole(header.sets?.first ?? 0)
             let rows = try set.rows(types: schema.map(\.type))
             let form = FramePlanner.storedForm(ofRDD: schema, partitions: set.partitions.count)
             return Reply(
@@ -142,11 +146,16 @@ struct RDDCalls {
             return Reply(
                 restored: restored.mapValues { [sets.add($0), $0.partitions.count, $0.byteCount] })
         case "keep":
-            let changes = try (header.keep ?? [:]).mapValues { $0 == 0 ? nil : try sets.set($0) }
+            let changes = try (header.keep ?? [:]).mapValues { $0 == 0 ? nil : try whole($0) }
             session.streams.context(of: header.run ?? "")?.keep(changes)
             return Reply()
         default: return Reply()
         }
+    }
+
+    private func whole(_ number: Int) throws -> BlockSet {
+        let set = try sets.set(number)
+        return try set.whole ?? stageQuery().gather(set)
     }
 
     private func upload(partitions count: Int) throws -> BlockSet {
@@ -193,7 +202,7 @@ struct RDDCalls {
     }
 
     private mutating func read() throws -> Reply {
-        let all = try sets.set(header.sets?.first ?? 0).partitions
+        let all = try whole(header.sets?.first ?? 0).partitions
         for number in header.partitions ?? [] where all.indices.contains(number) {
             for block in all[number] {
                 try block.withBytes { try send($0, task: 0, partition: number) }
@@ -207,18 +216,24 @@ struct RDDCalls {
     private mutating func runStage(storing count: Int?) throws -> Reply {
         var stage = Stage()
         let prefix = sets.prefix
-        let sets = sets
         stage.description = parts.first ?? []
         stage.maybeSlow = header.maybeSlow ?? true
-        stage.broadcasts = try (header.sets ?? []).map { ("\(prefix)/\($0)", try sets.set($0)) }
+        stage.broadcasts = try (header.sets ?? []).map { ("\(prefix)/\($0)", try whole($0)) }
         stage.liveBroadcasts = (header.live ?? []).map { "\(prefix)/\($0)" }
         stage.tasks = try zip(parts.dropFirst(), header.tasks ?? []).map { description, inputs in
-            let blocks = try inputs.map { input in
-                let partitions = try sets.set(input.first ?? 0).partitions
-                return partitions.dropFirst(max(input.last ?? 0, 0)).first ?? []
-            }
-            return Stage.Task(description: description, inputs: blocks)
+            Stage.Task(
+                description: description,
+                inputs: try inputs.map { (try sets.set($0.first ?? 0), max($0.last ?? 0, 0)) })
         }
+        stage.partitions = count
+        stage.mayStayRemote = header.isLocal != true
+        let set = try stageQuery().run(stage) { task, partition, block in
+            try block.withBytes { try send($0, task: task, partition: partition) }
+        }
+        return Reply(set: set.map { sets.add($0) }, bytes: set?.byteCount)
+    }
+
+    private func stageQuery() throws -> StageQuery {
         var settings = session.querySettings
         let frame = try stageFrame()
         let origin = session.origin(of: frame)
@@ -226,15 +241,9 @@ struct RDDCalls {
         if origin == nil, let threads = header.threads {
             settings.resources.threads = settings.resources.threads ?? min(max(threads, 1), 256)
         }
-        let result = try StageQuery.run(
-            stage, over: frame, origin: origin, settings: settings, python: session.data.pool,
+        return StageQuery(
+            over: frame, origin: origin, settings: settings, python: session.data.pool,
             in: session.server.queries, isCancelled: { [operation] in operation.isCancelled })
-        try result.forEach { task, partition, block in
-            guard count == nil || partition < 0 else { return }
-            try block.withBytes { try send($0, task: task, partition: partition) }
-        }
-        let set = try count.map(result.finish)
-        return Reply(set: set.map(sets.add), bytes: set?.byteCount)
     }
 
     /// The scan that takes the blocks of a stage. Executors repeat its analysis, like any other.

@@ -68,8 +68,13 @@ extension PlanExecution {
                 session.server.options.job?.processes == nil
                 ? nil : try session.planner.partitioned(frame)
             let isSingle = parts?.isOpen == false && parts?.count == 1
+            // After a lost process, the query would read documents that the write has changed.
+            let readsTarget =
+                call.hasDocuments
+                && frame.relation.scannedTables.contains { $0[option: "STORE"] == call["STORE"] }
             return try makeSink().save(isCancelled: isCancelled) { plan throws(SparkError) in
-                try session.data.result(of: frame, at: pin, plan: isSingle ? nil : plan)
+                try session.data.result(
+                    of: frame, at: pin, plan: isSingle || readsTarget ? nil : plan)
             }
         }
 

@@ -56,6 +56,7 @@ final class JobLogWriter: Sendable {
             var report = access.login != nil && !state.isDenied ? LogTail.Lines() : lines
             report.isStored = lines.isStored
             report.outputWarning = lines.outputWarning
+            report.bottleneck = lines.bottleneck
             defer { state.report = report }
             return report == state.report ? nil : report
         }

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceBase
+internal import MillraceStreamCore
 internal import Synchronization
 
 /// The last lines that the processes of a job have written on one worker.
@@ -16,6 +17,7 @@ final class LogTail: Sendable {
         var isStored: Bool?
         /// As in `JobReport`.
         var outputWarning: String?
+        var bottleneck: String?
     }
 
     private struct State {
@@ -24,6 +26,7 @@ final class LogTail: Sendable {
         var pending: [Int: [UInt8]] = [:]
         var causes: [Int: ExitCause] = [:]
         var isChanged = false
+        var bottleneckProcess: Int?
         /// The process that has written `lines.outputWarning`.
         var warningProcess: Int?
         /// Nil if the lines are not stored.
@@ -97,6 +100,11 @@ final class LogTail: Sendable {
     /// Removes the warning of a process that has exited. Its successor may write elsewhere.
     func forgetEndedWarning() {
         state.withLock { state in
+            if let process = state.bottleneckProcess, state.causes[process] == nil {
+                state.bottleneckProcess = nil
+                state.lines.bottleneck = nil
+                state.isChanged = true
+            }
             guard let process = state.warningProcess, state.causes[process] == nil else { return }
             state.warningProcess = nil
             state.lines.outputWarning = nil
@@ -104,12 +112,18 @@ final class LogTail: Sendable {
         }
     }
 
+    private static let bottleneckStart = "millrace: " + LaneStatus.bottleneckPrefix
+
     private func take(_ written: [UInt8], of process: Int, _ state: inout State) {
         let line = state.mask.apply(to: written)
         let text = String(decoding: line, as: UTF8.self)
         if text.hasPrefix(OutputRules.warningStart) {
             state.lines.outputWarning = String(text.trimmingPrefix("millrace: warning: "))
             state.warningProcess = process
+        }
+        if text.hasPrefix(Self.bottleneckStart) {
+            state.lines.bottleneck = String(text.dropFirst(Self.bottleneckStart.count).prefix(200))
+            state.bottleneckProcess = process
         }
 
         state.causes[process, default: ExitCause()].read(text)

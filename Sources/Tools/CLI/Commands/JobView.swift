@@ -81,6 +81,7 @@ enum JobView {
             + (described.record?.rollbackWarnings ?? [])
         let notes =
             (job.driverWorker.map { ["The driver runs on \($0)."] } ?? [])
+            + (described.bottleneck.map { ["More workers cannot speed up \($0)."] } ?? [])
             + unlisted.map { "Warning: \($0)" }
         if invocation.output != .json, !invocation.has("no-headers"), !notes.isEmpty {
             Terminal.write("\n" + notes.map { $0.escapedForDisplay() + "\n" }.joined())

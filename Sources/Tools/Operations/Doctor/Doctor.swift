@@ -1,6 +1,7 @@
 package import MillraceClient
 internal import MillraceNet
 internal import MillraceAuth
+internal import Workers
 
 /// Checks a cluster from a client's position and stops at the first failure.
 package struct Doctor: Sendable {
@@ -50,6 +51,7 @@ package struct Doctor: Sendable {
             ).run()
             try await CoordinatorCheck(admin: client, log: log, brokerCount: brokers.count)
                 .run(group: group)
+            await checkWorkerPorts(client, log)
         } catch {
             if !isInterrupted() { log.add(error) }
         }
@@ -128,6 +130,29 @@ package struct Doctor: Sendable {
         }
         guard let found = HeartbeatMismatch(settings) else { return }
         log.add(.cluster, .warning, found.what, fix: found.remedy)
+    }
+
+    /// Only the workers can try their own network, so this shows what they have found. It reports
+    /// nothing if the principal may not list the jobs.
+    private func checkWorkerPorts(_ admin: Admin, _ log: DoctorLog) async {
+        let result = await log.step.attempt { [settings] () async throws(ClientError) in
+            try await PortReport.all(settings, admin)
+        }
+        guard case .success(let reports) = result, reports.count > 1 else { return }
+        var isBlocked = false
+        for sender in reports {
+            for receiver in reports {
+                guard let cause = sender.unreachable[receiver.worker] else { continue }
+                isBlocked = true
+                log.add(
+                    .workers, .warning,
+                    "worker \(Placement.name(of: sender.worker)) cannot connect to port "
+                        + "\(receiver.port) of worker \(Placement.name(of: receiver.worker)) at "
+                        + "\(receiver.host): \(cause)",
+                    fix: "open that port between the workers, or set millrace.worker.listener")
+            }
+        }
+        if !isBlocked { log.add(.workers, .ok, "\(reports.count) workers reach each other") }
     }
 
     private func warnAboutSettings(_ log: DoctorLog) {

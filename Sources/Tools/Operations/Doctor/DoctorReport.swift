@@ -3,7 +3,7 @@ internal import MillraceBase
 /// A check of `millrace doctor`. The raw value is its name in text and JSON output.
 package enum DoctorCheck: String, Sendable {
     case dns, connection, tls, login, cluster, advertised, topic, produce, consume, clock
-    case coordinator, cleanup, quota, remote
+    case coordinator, cleanup, quota, remote, workers
 }
 
 /// A failed check with its fix.

@@ -116,6 +116,8 @@ package struct JobDescription: Sendable {
             + concerns.warnings.filter { $0 != concerns.stall }
     }
 
+    package var bottleneck: String? { job.reports.lazy.compactMap(\.bottleneck).first }
+
     /// Likely mistakes in the job or in the setup of its workers.
     package var warnings: [String] { workerWarnings + LaneStatus.warnings(of: lanes) }
 
@@ -154,6 +156,7 @@ package struct JobDescription: Sendable {
             ("watermark", JobWatermark(lanes).json), ("graph", progress.graph),
             ("errors", .list(errors)), ("warnings", .list(warnings.map { .text($0) })),
             ("queries", .list(lanes.compactMap { $0.queryJSON(isDetailed: true) })),
+            ("bottleneck", JSONValue(bottleneck)),
             ("driver", JSONValue(job.driverWorker)), ("standbys", .list(standbys)),
             ("script", source?.json ?? .null), ("caught_up", .boolean(isCaughtUp)),
             ("health_since", JSONValue(healthSince)),

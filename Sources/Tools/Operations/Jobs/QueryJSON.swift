@@ -31,6 +31,7 @@ extension LaneStatus {
             ("standbys", .list((query.standbys ?? []).map { .text($0) })),
             ("repeated_triggers", Self.json(query.repeatedTriggers)),
             ("dropped_exchange_records", Self.json(query.droppedExchangeRecords)),
+            ("exchanged_bytes", Self.json(query.exchangedBytes)),
         ]
         if isDetailed {
             members += [

@@ -85,6 +85,9 @@ class Mapped(Dataset):
 class Computed(Dataset):
     """The blocks that a stage has written, for a shuffle or a cache. That stage runs once, at the first use."""
 
+    # Whether the driver needs the blocks anyway, so that no executor keeps any.
+    is_local = False
+
     def __init__(self, source: Dataset, count: int | None = None) -> None:
         super().__init__(source.engine, source._count if count is None else count)
         self.source: Dataset | None = source
@@ -113,7 +116,7 @@ class Computed(Dataset):
                 elif (stage := Stage(last.source, range(last.source.count))).missing:
                     waiting += stage.missing
                 else:
-                    stored = stage.store(last.count)
+                    stored = stage.store(last.count, last.is_local)
                     last.did_compute(stage)
                     last.stored, last.source = stored, None
         return self.stored
@@ -157,6 +160,7 @@ class Stage:
         self.inputs: list[list[tuple[BlockSet, int]]] = []
         self.plans: list[tuple[int, Plan]] = []
         self.classes: set[str] = set()
+        self.is_local = False
         for index in partitions:
             self.inputs.append([])
             self.plans.append((index, dataset.plan(index, self)))
@@ -181,7 +185,7 @@ class Stage:
         header = {"count": count, "sets": [each.number for each in broadcasts], "live": [each.number for each in live],
                   "tasks": [[(self.resolve(source).number, partition) for source, partition in own] for own in self.inputs],
                   "maybeSlow": engine.durations.get(self.signature, SLOW_SECONDS) >= SLOW_SECONDS,
-                  "threads": local_threads(engine)}
+                  "threads": local_threads(engine), "isLocal": self.is_local}
         return header, [pickle.dumps(shared.function_context()) + pickle.dumps(stage), *map(pickle.dumps, self.plans)]
 
     def resolve(self, source: Any) -> BlockSet:
@@ -213,7 +217,8 @@ class Stage:
             self.engine.durations.clear()
         self.engine.durations[self.signature] = seconds
 
-    def store(self, count: int) -> BlockSet:
+    def store(self, count: int, is_local: bool) -> BlockSet:
+        self.is_local = is_local
         [(_, reply)] = self.run(count)
         self.byte_count: int = json.loads(reply)["bytes"]
         return BlockSet(self.engine, json.loads(reply)["set"])

@@ -42,6 +42,8 @@ class Part:
 class Kept(Computed):
     """An RDD in the encoding of stored.py."""
 
+    is_local = True
+
     def __init__(self, source: Dataset, store: Store) -> None:
         super().__init__(source)
         self.store, self.byte_count = store, 0

@@ -24,6 +24,11 @@ from _millrace.stores.filters import FilteredReader
 from _millrace.stores.servers.documents import DocumentDecoder
 from _millrace.stores.servers.zones import time_zone
 
+SLICE_DOCUMENTS = 50_000
+# Beyond the number of shards, each slice makes the server hash all ids of a shard.
+SLICES_MAX = 32
+ALL_ROWS = 1 << 62
+
 
 def expanded(document: dict[str, Any], kept: set[str]) -> dict[str, Any]:
     """The server maps the field "a.b" as b in the object a."""
@@ -80,7 +85,7 @@ class ScrollReader(FilteredReader):
         self.rules, self.decoder = mapping.SchemaRules(settings), JSONDecoder(settings, context)
         self.allows_missing = settings.flag("es.index.read.missing.as.empty")
         self.rows = settings.number("es.scroll.size", 1000, 1)
-        self.rows_max = max(settings.number("es.scroll.limit", -1, -1), 0) or 1 << 62
+        self.rows_max = max(settings.number("es.scroll.limit", -1, -1), 0) or ALL_ROWS
         self.takes_filters = settings.flag("es.pushdown", True)
         self.keep_alive = f"{int(settings.seconds('es.scroll.keepalive', '10m'))}s"
         metadata = settings.text("es.read.metadata.field") or "_metadata"
@@ -151,13 +156,24 @@ class ScrollReader(FilteredReader):
         self.schema = types.StructType([self.schema[name] for name in names])
 
     def partitions(self) -> list[InputPartition]:
-        return [InputPartition(None)]
+        """The slices of a scroll."""
+        count = 0
+        if self.rows_max == ALL_ROWS:
+            with contextlib.closing(self.client):
+                found = self.client.request("POST", f"{self.index}/_search?{urllib.parse.urlencode(self.parameters)}",
+                                            {**self.body, "size": 0, "track_total_hits": SLICE_DOCUMENTS * SLICES_MAX},
+                                            allowed=(404,) if self.allows_missing else ())
+            count = found["hits"]["total"]["value"] // SLICE_DOCUMENTS if found else 0
+        return [InputPartition({"slice": {"id": number, "max": count}} if count > 1 else {}) for number in range(max(count, 1))]
 
-    def pages(self, fields: list[str]) -> Iterator[list[Any]]:
+    def local_paths(self, partitions: list[InputPartition]) -> set[str]:
+        return set()
+
+    def pages(self, fields: list[str], part: dict[str, Any]) -> Iterator[list[Any]]:
         parse_float = decimal.Decimal if "decimal(" in self.schema.simpleString() else None
         parameters = urllib.parse.urlencode({**self.parameters, "scroll": self.keep_alive,
                                              "allow_partial_search_results": "false"})
-        body = {**self.body, "size": self.rows, "sort": ["_doc"], "_source": fields or False}
+        body = {**self.body, **part, "size": self.rows, "sort": ["_doc"], "_source": fields or False}
         page = self.client.request("POST", f"{self.index}/_search?{parameters}", body, parse_float=parse_float,
                                    allowed=(404,) if self.allows_missing else ())
         if not page:
@@ -182,7 +198,7 @@ class ScrollReader(FilteredReader):
     def read(self, partition: InputPartition) -> Iterator[Any]:
         schema, left = arrow_schema(self.schema), self.rows_max
         with contextlib.closing(self.client):
-            for hits in self.pages([name for name in schema.names if name != self.metadata]):
+            for hits in self.pages([name for name in schema.names if name != self.metadata], partition.value):
                 documents = [hit.pop("_source", {}) for hit in hits[:left]]
                 for document, hit in zip(documents, hits) if self.metadata else ():  # noqa: B905
                     document[self.metadata] = {name: value for name, value in hit.items() if name.startswith("_")

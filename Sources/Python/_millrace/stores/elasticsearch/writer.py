@@ -1,6 +1,7 @@
 """Sends bulk requests, and repeats their failed items."""
 from __future__ import annotations
 
+import contextlib
 import json
 import math
 import urllib.parse
@@ -9,7 +10,7 @@ from typing import Any
 
 import pyarrow
 
-from _millrace.stores.base import Context, Step, StoreWriter
+from _millrace.stores.base import Context, PartWriter, Step, StoreWriter
 from _millrace.stores.batches import BATCH_ROWS, arrow_schema
 from _millrace.stores.elasticsearch.actions import Actions
 from _millrace.stores.elasticsearch.client import TEMPORARY, Client, escaped, reason
@@ -24,6 +25,19 @@ CONFLICT = 409
 
 def header(item: bytes) -> bytes:
     return item[:item.index(b"\n")]
+
+
+class BulkPart(PartWriter):
+    def __init__(self, accepts_repeats: bool, has_written: bool) -> None:
+        self.accepts_repeats, self.has_written = accepts_repeats, has_written
+
+    def open(self, store: Any, schema: Any) -> None:
+        self.writer = BulkWriter(schema, store.settings, store.context, is_stream=self.accepts_repeats)
+        self.writer.has_written = self.has_written
+
+    def write(self, batches: Iterator[Any], context: Context) -> dict[str, Any]:
+        with contextlib.closing(self.writer):
+            return {name: name for name in self.writer.fill(batches)}
 
 
 class BulkWriter(StoreWriter):
@@ -62,7 +76,8 @@ class BulkWriter(StoreWriter):
                 raise StoreError("the index of a table with a primary key can depend only on the key's columns",
                                  "analysis") from None
         self.known: set[str] = set()
-        self.has_written = False
+        self.has_written = self.is_planned = False
+        self.columns = schema.names
         self.client.request("HEAD", "/", allowed=(403, 404))
 
     def has_documents(self) -> bool:
@@ -166,11 +181,29 @@ class BulkWriter(StoreWriter):
         return indexes
 
     def write(self, batches: Iterator[Any], step: Step) -> None:
+        self.is_stream = self.begin().accepts_repeats
+        self.commit(list(self.fill(batches)))
+
+    def key_columns(self) -> list[str]:
+        return [name for name in self.columns if name == self.actions.id]
+
+    def plan(self, step: Step) -> BulkPart | None:
+        """The rows of one document reach one process only if a column is its id."""
+        is_routed = not self.actions.id or self.key_columns() and not isinstance(self.actions, JSONActions)
+        return self.begin() if is_routed else None
+
+    def begin(self) -> BulkPart:
+        """An earlier plan may have written documents."""
         if self.mode == "overwrite":
             self.clear()
-        indexes = self.fill(batches)
-        self.has_written = True
-        for name in indexes if self.refreshes else ():
+        part = BulkPart(self.is_stream or self.is_planned, self.has_written and not self.is_planned)
+        self.is_planned = True
+        return part
+
+    def commit(self, files: list[Any]) -> None:
+        """The files are the names of the indexes."""
+        self.has_written, self.is_planned = True, False
+        for name in files if self.refreshes else ():
             self.client.request("POST", f"{escaped(name)}/_refresh", allowed=(404,))
 
     def apply(self, upserts: Any, deletions: Any, step: Step) -> None:

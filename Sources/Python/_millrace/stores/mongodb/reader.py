@@ -5,6 +5,7 @@ import base64
 import contextlib
 import datetime
 import decimal
+import itertools
 import json
 from collections.abc import Iterator
 from typing import Any
@@ -23,6 +24,12 @@ from _millrace.stores.mongodb.target import NOT_JSON, Target, bson, json_util, p
 from _millrace.stores.servers import zones
 
 PREFERENCES = ["primary", "primaryPreferred", "secondary", "secondaryPreferred", "nearest"]
+PARTITION_DOCUMENTS = 50_000
+PARTITIONS_MAX = 256
+# The sampled ids for each partition.
+SAMPLES = 20
+# The stages whose result does not depend on other documents.
+DIVISIBLE = {"$match", "$project", "$addFields", "$set", "$unset", "$unwind", "$replaceRoot", "$replaceWith", "$lookup"}
 
 
 class BSONDecoder(LenientDecoder):
@@ -82,6 +89,7 @@ class MongoReader(FilteredReader):
             self.decoder.corrupt_column = options.text("columnNameOfCorruptRecord")
         options.accept("samplePoolSize", "registerSQLHelperFunctions", "hint", "sql.pipeline.includeNullFilters",
                        *(name for name in options if name.startswith("partitioner")))
+        self.is_single = "single" in (options.text("partitioner") or "").lower()
         self.takes_filters = options.flag("sql.pipeline.includeFiltersAndProjections", True)
         text = options.text("aggregation.pipeline", "pipeline") or "[]"
         try:
@@ -94,8 +102,11 @@ class MongoReader(FilteredReader):
                                   'a stage or a list of stages in JSON, such as [{"$match": {"n": 1}}], without $out and $merge')
         self.schema: Any = None
 
-    def documents(self, stages: list[Any]) -> Iterator[list[dict[str, Any]]]:
+    def documents(self, stages: list[Any], ids: Any = None) -> Iterator[list[dict[str, Any]]]:
         """The server returns at most 16 MiB at a time."""
+        # A text search must stay first.
+        first = list(itertools.takewhile(lambda stage: "$match" in stage, self.pipeline))
+        pipeline = [*first, *([{"$match": {"_id": ids}}] if ids else []), *self.pipeline[len(first):], *stages]
         with self.target.reporting("read"):
             collection = self.target.connect()
             if self.preference:
@@ -104,7 +115,7 @@ class MongoReader(FilteredReader):
             if self.concern:
                 collection = collection.with_options(read_concern=pymongo.read_concern.ReadConcern(self.concern.lower()))
             with contextlib.closing(collection.database.client), collection.aggregate_raw_batches(
-                    self.pipeline + stages, allowDiskUse=self.allows_disk, batchSize=self.rows,
+                    pipeline, allowDiskUse=self.allows_disk, batchSize=self.rows,
                     comment=self.target.comment) as cursor:
                 for data in cursor:
                     yield bson.decode_all(data, collection.codec_options)
@@ -145,7 +156,34 @@ class MongoReader(FilteredReader):
         self.schema = types.StructType([self.schema[name] for name in names])
 
     def partitions(self) -> list[InputPartition]:
-        return [InputPartition(None)]
+        """Ranges of _id, in ascending order."""
+        bounds = []
+        if not self.is_single and all(DIVISIBLE.issuperset(stage) for stage in self.pipeline):
+            with self.target.reporting("read"):
+                collection = self.target.connect()
+                with contextlib.closing(collection.database.client), contextlib.suppress(pymongo.errors.OperationFailure):
+                    bounds = self.bounds(collection)
+        return [InputPartition({name: value for name, value in [("$gte", low), ("$lt", high)] if value is not None})
+                for low, high in zip([None, *bounds], [*bounds, None])]  # noqa: B905
+
+    def bounds(self, collection: Any) -> list[Any]:
+        # A view or a time series has no index on _id, and counting it would read all of it.
+        listed = collection.database.list_collections(filter={"name": collection.name}, nameOnly=True, authorizedCollections=True)
+        if [each["type"] for each in listed] != ["collection"]:
+            return []
+        if (count := min(collection.estimated_document_count() // PARTITION_DOCUMENTS, PARTITIONS_MAX)) < 2:
+            return []
+
+        # A range matches only values of its own type.
+        ends = [(collection.find_one({}, ["_id"], sort=[("_id", direction)]) or {}).get("_id") for direction in (1, -1)]
+        if not any(all(type(end) in kinds for end in ends) for kinds in [{bson.ObjectId}, {int, bson.Int64}, {str}]):
+            return []
+        sample = list(collection.aggregate([{"$sample": {"size": count * SAMPLES}}, {"$project": {"_id": 1}},
+                                            {"$sort": {"_id": 1}}]))
+        return [document["_id"] for document in sample[SAMPLES::SAMPLES]]
+
+    def local_paths(self, partitions: list[InputPartition]) -> set[str]:
+        return set()
 
     def read(self, partition: InputPartition) -> Iterator[Any]:
         schema = arrow_schema(self.schema)
@@ -153,5 +191,5 @@ class MongoReader(FilteredReader):
         is_plain = all(name and "." not in name and "$" not in name for name in schema.names)
         is_plain &= self.decoder.corrupt_column not in schema.names
         projection = {"_id": int(not schema.names), **dict.fromkeys(schema.names, 1)}
-        for documents in self.documents([{"$project": projection}] if is_plain else []):
+        for documents in self.documents([{"$project": projection}] if is_plain else [], partition.value):
             yield self.decoder.batch(documents, schema)

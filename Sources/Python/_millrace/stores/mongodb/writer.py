@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from _millrace.stores.base import Context, Options, Step, StoreWriter, warn
+from _millrace.stores.base import Context, Options, PartWriter, Step, StoreWriter, warn
 from _millrace.stores.errors import StoreError
 from _millrace.stores.mongodb.encoding import DocumentEncoder, object_id
 from _millrace.stores.mongodb.target import NOT_JSON, UNAUTHORIZED, Target, bson, parse_json, pymongo
@@ -48,6 +48,19 @@ def write_concern(options: Options, inherited: dict[str, Any]) -> Any:
     return pymongo.WriteConcern(**given)
 
 
+class MongoPart(PartWriter):
+    def __init__(self, collection: str) -> None:
+        self.collection = collection
+
+    def open(self, store: Any, schema: Any) -> None:
+        self.writer = MongoWriter(schema, store.options_for("write"), store.context)
+
+    def write(self, batches: Iterator[Any], context: Context) -> dict[str, Any]:
+        with contextlib.closing(self.writer) as writer, writer.target.reporting("write"):
+            writer.fill(writer.database[self.collection], batches)
+        return {}
+
+
 class MongoWriter(StoreWriter):
     def __init__(self, schema: Any, options: Options, context: Context) -> None:
         self.target, self.context = Target(options, context), context
@@ -63,6 +76,8 @@ class MongoWriter(StoreWriter):
         self.rows = options.number("maxBatchSize", 5000, 1)
         self.truncates = options.choice("truncateMode", ["drop", "truncate"], "drop") == "truncate"
         self.keeps_definition = options.text("truncateMode") is None
+        # The collection that replaces the target when the write ends.
+        self.replacement: str | None = None
         self.fields = {"_id", *schema.names}
         self.key = self.key_fields(schema.names, options)
         with self.target.reporting("write"):
@@ -167,15 +182,51 @@ class MongoWriter(StoreWriter):
             self.send(collection, pending)
 
     def write(self, batches: Iterator[Any], step: Step) -> None:
+        name = self.plan(step).collection
+        with self.target.reporting("write"), self.keeping_after_outage():
+            self.fill(self.database[name], batches)
+        self.commit([])
+
+    def key_columns(self) -> list[str]:
+        return self.key
+
+    def plan(self, step: Step) -> MongoPart:
         with self.target.reporting("write"):
+            self.drop_replacement()
             found = self.collection_type() if self.context.mode in ("overwrite", "complete") else None
             if found and (self.truncates or (self.keeps_definition and found != "collection")):
                 retrying(lambda _: self.collection.delete_many({}))
             elif found == "collection" and (name := retrying(lambda _: self.create_replacement())):
-                return self.replace(name, batches)
+                self.replacement = name
             elif found:
                 retrying(lambda _: self.collection.drop())
-            self.fill(self.collection, batches)
+        return MongoPart(self.replacement or self.target.name)
+
+    def commit(self, files: list[Any]) -> None:
+        def publish(is_repeated: bool) -> None:
+            if self.replacement and (not is_repeated or self.replacement in self.database.list_collection_names()):
+                self.database[self.replacement].rename(self.target.name, dropTarget=True)
+
+        with self.target.reporting("write"), self.keeping_after_outage():
+            retrying(publish)
+        self.replacement = None
+
+    @contextlib.contextmanager
+    def keeping_after_outage(self) -> Iterator[None]:
+        """Dropping the replacement would wait for the server again. A later overwrite drops it."""
+        try:
+            yield
+        except Exception as error:
+            if is_temporary(error):
+                self.replacement = None
+            else:
+                self.drop_replacement()
+            raise
+
+    def drop_replacement(self) -> None:
+        name, self.replacement = self.replacement, None
+        if name:
+            self.database.drop_collection(name)
 
     def create_replacement(self) -> str | None:
         """The name of a new collection; None if the user may not create and rename one."""
@@ -222,22 +273,6 @@ class MongoWriter(StoreWriter):
         restricts_all = index.get("unique") and not index.get("sparse") and "partialFilterExpression" not in index
         return not restricts_all or any(path.partition(".")[0] in self.fields for path in index["key"])
 
-    def replace(self, name: str, batches: Iterator[Any]) -> None:
-        """Fill the new collection, and rename it."""
-        new = self.database[name]
-
-        def publish(is_repeated: bool) -> None:
-            if not is_repeated or name in self.database.list_collection_names():
-                new.rename(self.target.name, dropTarget=True)
-
-        try:
-            self.fill(new, batches)
-            retrying(publish)
-        except Exception as error:
-            if not is_temporary(error):
-                new.drop()
-            raise
-
     def identified(self, batch: Any) -> Iterator[tuple[Any, dict[str, Any]]]:
         """As in Flink, the _id is the key's one value, or a document of its columns."""
         key = self.context.key
@@ -255,4 +290,6 @@ class MongoWriter(StoreWriter):
                 retrying(lambda _: self.collection.bulk_write(requests))
 
     def close(self) -> None:
+        with contextlib.suppress(pymongo.errors.PyMongoError):
+            self.drop_replacement()
         self.database.client.close()

@@ -24,6 +24,12 @@ package enum TriggerBug: String, CaseIterable, Sendable {
     case twoWriters = "triggers.twoWriters"
     /// A run takes its expired transactional id again without looking for a successor.
     case renewExpiredID = "triggers.renewExpiredID"
+    /// The attempts of two processes go on after a connection between them has lost messages.
+    case resumeConnection = "triggers.resumeConnection"
+    /// The driver commits before the last executor has written its files.
+    case skipStored = "triggers.skipStored"
+    /// An executor publishes its own file, so a replaced one overwrites that of its successor.
+    case executorPublishes = "triggers.executorPublishes"
 
     /// Whether it has no effect on a query in one process.
     package var needsExecutors: Bool {

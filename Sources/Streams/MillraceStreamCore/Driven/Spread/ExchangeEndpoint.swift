@@ -1,21 +1,19 @@
 internal import MillraceBase
 
-/// One process's end of the exchange: it numbers records, finds those that repeat or are missing,
-/// and sorts messages by attempt. It has no I/O, and gets only records that are authentic.
+/// One process's end of the exchange: it follows the heartbeats and the connections, and sorts
+/// messages by attempt. It has no I/O, and gets only what is authentic.
+///
+/// A connection can lose its last messages. Both ends therefore end all their attempts with each
+/// other when it fails, and no attempt skips a message.
 package struct ExchangeEndpoint: Sendable {
-    /// What each record states before its content.
+    /// What each record of the exchange topic states before its heartbeat.
     package struct Envelope: Equatable, Sendable {
-        /// The receiver of a heartbeat.
-        package static let everyone: RunID = 0
-
         package var sender: RunID
-        package var receiver: RunID
-        /// Counts from 1 for each pair of sender and receiver.
+        /// Counts from 1 for each sender.
         package var sequence: UInt64
 
-        package init(sender: RunID, receiver: RunID, sequence: UInt64) {
+        package init(sender: RunID, sequence: UInt64) {
             self.sender = sender
-            self.receiver = receiver
             self.sequence = sequence
         }
     }
@@ -33,18 +31,11 @@ package struct ExchangeEndpoint: Sendable {
         var ending: Ending?
     }
 
-    /// Records that a heartbeat has announced count as lost after this many ticks without any
-    /// progress. That is longer than a partition needs for a new leader.
-    package static let recordTimeoutTicks: Int64 = 40
-
     package var roster: ProcessRoster
     /// Changes whenever an attempt gets a message or ends.
     package private(set) var changeCount = 0
-    private var sent: [RunID: UInt64] = [:]
-    private var received: [RunID: UInt64] = [:]
+    private var heartbeatCount: UInt64 = 0
     private var lastHeartbeats: [RunID: UInt64] = [:]
-    /// What was received from a sender when it had announced more, and the tick of that.
-    private var stalls: [RunID: (received: UInt64, since: Int64)] = [:]
     private var attempts: [AttemptID: Attempt] = [:]
     private var started: [AttemptID] = []
     private var lastAttempt: Int64 = 0
@@ -56,63 +47,89 @@ package struct ExchangeEndpoint: Sendable {
         self.bug = bug
     }
 
-    // MARK: Records
-
-    /// Numbers a record. Records for one receiver must be sent in this order.
-    package mutating func envelope(to receiver: RunID) -> Envelope {
-        sent[receiver, default: 0] += 1
-        return Envelope(sender: roster.id, receiver: receiver, sequence: sent[receiver] ?? 0)
-    }
+    // MARK: Heartbeats
 
     package mutating func makeHeartbeat(isTick: Bool) -> (Envelope, ProcessHeartbeat) {
-        let heartbeat = roster.makeHeartbeat(isTick: isTick) { [sent] in sent[$0] ?? 0 }
-        return (envelope(to: Envelope.everyone), heartbeat)
+        heartbeatCount += 1
+        return (
+            Envelope(sender: roster.id, sequence: heartbeatCount),
+            roster.makeHeartbeat(isTick: isTick)
+        )
     }
 
     /// Counts a record that is forged or damaged.
     package mutating func drop() { roster.own.dropped += 1 }
 
-    /// Checks a record before its content is decoded. One that repeats is counted. After a gap,
-    /// all attempts with its sender end.
-    /// - Returns: whether to pass its content on.
-    package mutating func admit(_ envelope: Envelope) -> Bool {
-        let sender = envelope.sender
-        let isHeartbeat = envelope.receiver == Envelope.everyone
-        guard isHeartbeat || envelope.receiver == roster.id else { return false }
-        let last = (isHeartbeat ? lastHeartbeats[sender] : received[sender]) ?? 0
-        guard envelope.sequence > last else {
-            drop()
-            return false
+    /// A heartbeat that repeats is only counted.
+    package mutating func note(_ heartbeat: ProcessHeartbeat, in envelope: Envelope) {
+        guard envelope.sequence > lastHeartbeats[envelope.sender] ?? 0 else { return drop() }
+        lastHeartbeats[envelope.sender] = envelope.sequence
+        for (process, cause) in roster.note(heartbeat, from: envelope.sender) {
+            endAttempts(with: process, cause)
         }
-        if isHeartbeat {
-            lastHeartbeats[sender] = envelope.sequence
-        } else {
-            if envelope.sequence > last + 1 { miss(from: sender) }
-            received[sender] = envelope.sequence
-        }
+    }
+
+    // MARK: Connections
+
+    /// The number of a connection that this process opens now.
+    package var nextConnection: Int { roster.own.losses + 1 }
+
+    package mutating func didConnect(_ number: Int, to receiver: RunID) {
+        roster.links[receiver, default: .init()].outgoing = number
+        roster.links[receiver]?.failure = nil
+        roster.wantsHeartbeat = true
+    }
+
+    /// Notes that the connection to a process has failed, or could not be opened.
+    package mutating func didFail(to receiver: RunID, _ cause: String) {
+        var link = roster.links[receiver] ?? .init()
+        let wasOpen = link.outgoing.take() != nil
+        if roster[receiver] != nil { link.failure = (cause, link.failure?.since ?? roster.clock) }
+        roster.links[receiver] = link
+        roster.own.losses += 1
+        if wasOpen { lose("to", receiver, cause) }
+    }
+
+    /// - Returns: false if a later connection from the sender has already arrived.
+    package mutating func accept(_ number: Int, from sender: RunID) -> Bool {
+        let link = roster.links[sender] ?? .init()
+        guard number > link.lastIncoming else { return false }
+        if let earlier = link.incoming { didClose(earlier, from: sender, "it was replaced") }
+        roster.links[sender, default: .init()].incoming = number
+        roster.links[sender]?.lastIncoming = number
+        roster.wantsHeartbeat = true
         return true
     }
 
-    private mutating func miss(from sender: RunID) {
-        roster.own.losses = roster.own.losses + 1
-        roster.wantsHeartbeat = true
-        let worker = roster[sender].map { " from worker \($0.worker)" } ?? ""
-        endAttempts(with: sender, "a message\(worker) was lost or damaged")
+    /// Only the messages of an open connection may be delivered.
+    package func isOpen(_ number: Int, from sender: RunID) -> Bool {
+        roster.links[sender]?.incoming == number
     }
 
-    package mutating func note(_ heartbeat: ProcessHeartbeat, from sender: RunID) {
-        for (process, cause) in roster.note(heartbeat, from: sender) {
-            endAttempts(with: process, cause)
+    package mutating func didClose(_ number: Int, from sender: RunID, _ cause: String) {
+        guard isOpen(number, from: sender) else { return }
+        roster.links[sender]?.incoming = nil
+        lose("from", sender, cause)
+    }
+
+    private mutating func lose(_ direction: String, _ process: RunID, _ cause: String) {
+        roster.wantsHeartbeat = true
+        guard bug != .resumeConnection else { return }
+        let other = roster[process].map { "worker \($0.worker)" } ?? "a process"
+        endAttempts(with: process, "the connection \(direction) \(other) was lost (\(cause))")
+    }
+
+    /// Returns the only connection that may carry these bytes. Without one, the attempt ends.
+    package mutating func connection(to receiver: RunID, for bytes: Int, of attempt: AttemptID)
+        -> Int?
+    {
+        guard let number = roster.links[receiver]?.outgoing else {
+            let other = roster[receiver].map { "worker \($0.worker)" } ?? "a process"
+            end(attempt, .lost(AttemptLost("there is no connection to \(other)")))
+            return nil
         }
-        let announced = heartbeat.peers.first { $0.id == roster.id }?.sent ?? 0
-        let count = received[sender] ?? 0
-        guard announced > count else { return stalls[sender] = nil }
-        guard let stall = stalls[sender], stall.received == count else {
-            return stalls[sender] = (count, roster.clock)
-        }
-        guard roster.clock - stall.since > Self.recordTimeoutTicks else { return }
-        received[sender] = announced
-        miss(from: sender)
+        roster.links[receiver]?.sentBytes += UInt64(bytes)
+        return number
     }
 
     // MARK: Attempts
@@ -123,7 +140,7 @@ package struct ExchangeEndpoint: Sendable {
         let id = AttemptID(driver: roster.id, number: lastAttempt)
         attempts[id] = Attempt(members: Set(executors))
         newestAttempt = id
-        if executors.contains(where: { roster[$0] == nil }) {
+        if executors.contains(where: { roster[$0] == nil || roster.links[$0]?.incoming == nil }) {
             end(id, .lost(AttemptLost("a process has left")))
         }
         return id

@@ -37,6 +37,8 @@ package struct ExchangeMessage: Sendable {
         case begin
         /// One lane's input for the next round, as offsets, as a part of a table or as rows.
         case ranges, split, rows
+        /// Orders the blocks of RDDs to the lanes that read them in the next round.
+        case move
         case round
         /// Elements for the next keyed operator, from any process to any other.
         case blocks, lastBlocks

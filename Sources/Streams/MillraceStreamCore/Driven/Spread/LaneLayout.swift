@@ -8,14 +8,11 @@ package struct LaneLayout: Codable, Equatable, Sendable {
         package var worker: String
         /// Its name in the job's status.
         package var name: String
-        /// The partition of the exchange topic that it reads.
-        package var partition: Int32
 
-        package init(id: RunID, worker: String, name: String, partition: Int32) {
+        package init(id: RunID, worker: String, name: String) {
             self.id = id
             self.worker = worker
             self.name = name
-            self.partition = partition
         }
     }
 

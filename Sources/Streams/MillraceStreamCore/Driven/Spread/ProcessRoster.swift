@@ -1,66 +1,22 @@
-/// What each process of a job announces to all others, twice a second. Processes of different
-/// versions must be able to read it, so new fields are optional.
-package struct ProcessHeartbeat: StatusRecord, Equatable, Sendable {
-    /// What the processes of a query must have in common.
-    package struct Build: Codable, Equatable, Sendable {
-        package var millrace: String
-        package var python: String
-        /// The digest of the job's bundle.
-        package var bundle: String
-
-        package init(millrace: String, python: String, bundle: String) {
-            self.millrace = millrace
-            self.python = python
-            self.bundle = bundle
-        }
-    }
-
-    /// A process whose heartbeats the sender hears.
-    package struct Peer: Codable, Equatable, Sendable {
-        package var id: RunID
-        /// The number of records that were sent to it.
-        package var sent: UInt64
-        /// The partition that a driver offers to an executor without one.
-        package var offer: Int32?
-        /// The sender's clock when it began to hear the process. It changes if the sender gives up
-        /// on the process and hears it again.
-        package var since: Int64
-    }
-
-    package var isDriver: Bool
-    package var worker: String
-    /// The process's name in the job's status.
-    package var name: String
-    package var build: Build
-    /// The partition of the exchange topic that the process reads.
-    package var partition: Int32?
-    package var peers: [Peer] = []
-    /// Counts the half seconds in which the process has sent a heartbeat and has read it again.
-    package var tick: Int64 = 0
-    /// How often it has missed records.
-    package var losses = 0
-    /// The forged, replayed and damaged records that it has dropped.
-    package var dropped = 0
-    package var isLeaving = false
-
-    package init(isDriver: Bool, worker: String, name: String, build: Build) {
-        self.isDriver = isDriver
-        self.worker = worker
-        self.name = name
-        self.build = build
-    }
-}
-
-/// Decides from their heartbeats which processes of a job are alive. It has no I/O.
+/// Decides from their heartbeats which processes of a job are alive, and which are connected to
+/// each other. It has no I/O.
 ///
 /// All heartbeats go to one partition, and a process's own heartbeats there are its clock. So a
 /// pause of the process itself, or of that partition's leader, makes no other process look dead.
 package struct ProcessRoster: Sendable {
     /// A process is gone after this many ticks without a heartbeat.
     package static let timeoutTicks: Int64 = 10
-    /// The partitions for heartbeats and for the driver. Executors get the others.
-    package static let heartbeatPartition: Int32 = 0
-    package static let driverPartition: Int32 = 1
+
+    /// This process's two connections with another. Each carries messages in one direction.
+    struct Link {
+        var outgoing: Int?
+        var incoming: Int?
+        /// The highest number of a connection from the other process.
+        var lastIncoming = 0
+        var sentBytes: UInt64 = 0
+        /// The latest error of `outgoing`, and the tick since which it has been closed.
+        var failure: (cause: String, since: Int64)?
+    }
 
     private struct Entry {
         var heartbeat: ProcessHeartbeat
@@ -70,18 +26,14 @@ package struct ProcessRoster: Sendable {
 
     package let id: RunID
     package var own: ProcessHeartbeat
-    /// The number of partitions of the exchange topic.
-    package var partitions: Int32 = 3
     /// The last of the process's own ticks that it has read.
     package private(set) var clock: Int64 = 0
     /// Whether the process reads the heartbeats.
     package var isListening = false
     /// Whether others wait for the next heartbeat.
     package var wantsHeartbeat = true
-    /// What a driver has offered to this executor.
-    package private(set) var offeredPartition: Int32?
+    var links: [RunID: Link] = [:]
     private var entries: [RunID: Entry] = [:]
-    private var offers: [RunID: Int32] = [:]
 
     package init(id: RunID, _ own: ProcessHeartbeat) {
         self.id = id
@@ -90,48 +42,95 @@ package struct ProcessRoster: Sendable {
 
     package subscript(process: RunID) -> ProcessHeartbeat? { entries[process]?.heartbeat }
 
-    /// The executors that have responded to this process, ordered by worker. A replayed heartbeat
+    package var process: LaneLayout.Process {
+        LaneLayout.Process(id: id, worker: own.worker, name: own.name)
+    }
+
+    /// The processes that have responded to this one, ordered by worker. A replayed heartbeat
     /// cannot name this process, so it adds none.
     private var responders: [(id: RunID, heartbeat: ProcessHeartbeat)] {
         entries.map { (id: $0.key, heartbeat: $0.value.heartbeat) }
-            .filter { !$0.heartbeat.isDriver && $0.heartbeat.peers.contains { $0.id == id } }
+            .filter { $0.heartbeat.peers.contains { $0.id == id } }
             .sorted { ($0.heartbeat.worker, $0.id) < ($1.heartbeat.worker, $1.id) }
     }
 
-    /// The executors that can run lanes.
-    package var executors: [LaneLayout.Process] {
-        responders.filter { $0.heartbeat.build == own.build }.compactMap {
-            Self.process($0.id, $0.heartbeat)
+    /// The processes to which this one keeps a connection. Two drivers have nothing to exchange.
+    package var partners: [(id: RunID, heartbeat: ProcessHeartbeat)] {
+        responders.filter {
+            $0.heartbeat.build == own.build && !($0.heartbeat.isDriver && own.isDriver)
         }
+    }
+
+    /// The executors that can run lanes: each is connected with this driver and with all the
+    /// others. Those with the most missing connections are left out first, and then the newest.
+    package var executors: [LaneLayout.Process] {
+        let candidates = partners
+        var views = [id: Dictionary(peers.map { ($0.id, $0) }) { $1 }]
+        for (process, heartbeat) in candidates {
+            views[process] = Dictionary(heartbeat.peers.map { ($0.id, $0) }) { $1 }
+        }
+        func reaches(_ sender: RunID, _ receiver: RunID) -> Bool {
+            let number = views[sender]?[receiver]?.outgoing
+            return number != nil && number == views[receiver]?[sender]?.incoming
+        }
+        var chosen = candidates.filter { reaches(id, $0.id) && reaches($0.id, id) }
+        while true {
+            let ranks = chosen.map { one in
+                let missing = chosen.count {
+                    $0.id != one.id && !(reaches(one.id, $0.id) && reaches($0.id, one.id))
+                }
+                return (missing, entries[one.id]?.since ?? 0, one.id)
+            }
+            guard let worst = ranks.max(by: <), worst.0 > 0 else { break }
+            chosen.removeAll { $0.id == worst.2 }
+        }
+        return chosen.map { LaneLayout.Process(id: $0, worker: $1.worker, name: $1.name) }
     }
 
     /// The executors of the same program that have another version of Millrace or Python.
     package var refusals: [ProcessHeartbeat] {
         responders.map(\.heartbeat).filter {
-            $0.build != own.build && $0.build.bundle == own.build.bundle
+            !$0.isDriver && $0.build != own.build && $0.build.bundle == own.build.bundle
         }
     }
 
-    /// Nil until it reads a partition.
-    package var process: LaneLayout.Process? { Self.process(id, own) }
-
-    private static func process(_ id: RunID, _ heartbeat: ProcessHeartbeat) -> LaneLayout.Process? {
-        heartbeat.partition.map {
-            LaneLayout.Process(
-                id: id, worker: heartbeat.worker, name: heartbeat.name, partition: $0)
+    /// The pairs of live processes that have been unable to connect for a while.
+    package var blocked: [(from: ProcessHeartbeat, to: ProcessHeartbeat, cause: String)] {
+        ([(own, peers)] + partners.map { ($0.heartbeat, $0.heartbeat.peers) }).flatMap {
+            sender, peers in
+            peers.compactMap { peer in
+                guard let cause = peer.failure, let receiver = peer.id == id ? own : self[peer.id]
+                else { return nil }
+                return (sender, receiver, cause)
+            }
         }
     }
 
-    /// The records that this process and the live executors have dropped.
-    package var droppedCount: Int { responders.reduce(own.dropped) { $0 + $1.heartbeat.dropped } }
+    /// The most records that a live process has dropped. All read the same ones.
+    package var droppedCount: Int {
+        responders.reduce(own.dropped) { max($0, $1.heartbeat.dropped) }
+    }
 
-    /// - Parameter sent: The number of records that were sent to a process.
-    package mutating func makeHeartbeat(isTick: Bool, sent: (RunID) -> UInt64) -> ProcessHeartbeat {
+    /// The bytes that the live processes have sent to each other.
+    package var sentBytes: Int {
+        (peers + partners.flatMap(\.heartbeat.peers)).reduce(0) { $0 + Int($1.sent) }
+    }
+
+    private var peers: [ProcessHeartbeat.Peer] {
+        entries.sorted { $0.key < $1.key }.map { process, entry in
+            let link = links[process] ?? Link()
+            // A process that has died is removed before its failure is announced.
+            let isLasting = clock - (link.failure?.since ?? clock) > Self.timeoutTicks + 2
+            return ProcessHeartbeat.Peer(
+                id: process, sent: link.sentBytes, since: entry.since, outgoing: link.outgoing,
+                incoming: link.incoming, failure: isLasting ? link.failure?.cause : nil)
+        }
+    }
+
+    package mutating func makeHeartbeat(isTick: Bool) -> ProcessHeartbeat {
         // Heartbeats that wait for a leader arrive together, and must count as one tick.
         if isTick { own.tick = clock + 1 }
-        own.peers = entries.sorted { $0.key < $1.key }.map {
-            ProcessHeartbeat.Peer(id: $0, sent: sent($0), offer: offers[$0], since: $1.since)
-        }
+        own.peers = peers
         wantsHeartbeat = false
         return own
     }
@@ -149,30 +148,12 @@ package struct ProcessRoster: Sendable {
         let earlier = entries[sender]?.heartbeat
         entries[sender] = Entry(
             heartbeat: heartbeat, heardAt: clock, since: entries[sender]?.since ?? clock)
-        if earlier == nil, heartbeat.isDriver != own.isDriver { wantsHeartbeat = true }
-        if own.isDriver, !heartbeat.isDriver {
-            offers[sender] =
-                heartbeat.partition == nil ? offers[sender] ?? leastUsedPartition() : nil
-        } else if heartbeat.isDriver, offeredPartition == nil {
-            offeredPartition = heartbeat.peers.first { $0.id == id }?.offer
-        }
-        guard own.isDriver, let earlier else { return [] }
-        if earlier.losses != heartbeat.losses {
-            return [(sender, "\(subject) has missed messages")]
-        }
+        if earlier == nil { wantsHeartbeat = true }
         // A driver that wakes must learn that its attempts are gone.
-        guard let known = earlier.peers.first(where: { $0.id == id }),
+        guard own.isDriver, let known = earlier?.peers.first(where: { $0.id == id }),
             known.since != heartbeat.peers.first(where: { $0.id == id })?.since
         else { return [] }
         return [(sender, "\(subject) has timed out waiting for the driver")]
-    }
-
-    private func leastUsedPartition() -> Int32 {
-        let used = entries.values.compactMap(\.heartbeat.partition) + offers.values
-        let first = Self.driverPartition + 1
-        return (first..<max(partitions, first + 1)).min { left, right in
-            used.count { $0 == left } < used.count { $0 == right }
-        } ?? first
     }
 
     private mutating func advance(to tick: Int64) -> [(RunID, String)] {
@@ -186,6 +167,6 @@ package struct ProcessRoster: Sendable {
 
     private mutating func remove(_ process: RunID) {
         entries[process] = nil
-        offers[process] = nil
+        links[process]?.failure = nil
     }
 }

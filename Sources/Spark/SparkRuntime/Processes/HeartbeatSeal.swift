@@ -4,12 +4,12 @@ internal import MillraceStreamCore
 internal import MillraceStreams
 internal import SparkWire
 
-/// Encrypts and authenticates the records of the exchange with AES-256-GCM.
+/// Encrypts and authenticates the records of the exchange topic with AES-256-GCM.
 ///
-/// A record is the format's version, the envelope, the encrypted content and the tag. Each pair of
-/// sender and receiver has its own key, so the envelope's sequence is never used twice as a nonce.
-/// One thread at a time can use it.
-final class ExchangeSeal {
+/// A record is the format's version, the sender, 8 zero bytes, the sequence, the encrypted content
+/// and the tag. Each sender has its own key, so a sequence is never used twice as a nonce. One
+/// thread at a time can use it.
+final class HeartbeatSeal {
     typealias Envelope = ExchangeEndpoint.Envelope
 
     private static let version: UInt8 = 1
@@ -29,7 +29,7 @@ final class ExchangeSeal {
 
     func seal(_ content: [UInt8], in envelope: Envelope) throws(SparkError) -> [UInt8] {
         var header = [Self.version]
-        for number in [envelope.sender, envelope.receiver, envelope.sequence] {
+        for number in [envelope.sender, 0, envelope.sequence] {
             withUnsafeBytes(of: number.bigEndian) { header += $0 }
         }
         var isSealed = false
@@ -62,27 +62,27 @@ final class ExchangeSeal {
             length = isAuthentic ? count : 0
         }
         guard isAuthentic else { return nil }
-        let numbers = [1, 9, 17].map {
+        let numbers = [1, 17].map {
             header[$0..<$0 + 8].reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
         }
-        return (Envelope(sender: numbers[0], receiver: numbers[1], sequence: numbers[2]), content)
+        return (Envelope(sender: numbers[0], sequence: numbers[1]), content)
     }
 
-    /// A context with the key of one sender and receiver.
-    private func cipher(for pair: [UInt8]) -> OpaquePointer? {
-        if let known = ciphers[pair] { return known }
-        // Forged records can name any number of pairs.
+    /// A context with the key of one sender.
+    private func cipher(for sender: [UInt8]) -> OpaquePointer? {
+        if let known = ciphers[sender] { return known }
+        // Forged records can name any number of senders.
         if ciphers.count >= Self.ciphersMax {
             ciphers.values.forEach(EVP_CIPHER_CTX_free)
             ciphers = [:]
         }
-        let own = ScramHash.sha256.hmac(key: key, Array("exchange".utf8) + pair)
+        let own = ScramHash.sha256.hmac(key: key, Array("exchange".utf8) + sender)
         guard let context = EVP_CIPHER_CTX_new() else { return nil }
         guard EVP_CipherInit_ex(context, EVP_aes_256_gcm(), nil, own, nil, 1) == 1 else {
             EVP_CIPHER_CTX_free(context)
             return nil
         }
-        ciphers[pair] = context
+        ciphers[sender] = context
         return context
     }
 
