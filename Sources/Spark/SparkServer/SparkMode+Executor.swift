@@ -54,7 +54,9 @@ extension SparkMode {
         let config = try options.sessionConfig()
         let server = prepareProcess(options, config)
         let session = SessionData(id: "", server: server, config: config)
-        let service = ExecutorService(processes, python: session.pool, in: server.queries) {
+        let service = ExecutorService(
+            processes, python: session.pool, in: server.queries, settings: session.settings
+        ) {
             task, team in
             try SharedFit.follow(task, in: team) { TrainingLimits(session.settings.resources, $0) }
         } replay: { recipe, modules in

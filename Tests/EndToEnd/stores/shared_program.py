@@ -93,6 +93,16 @@ def streams():
                                                             checkpointLocation=kind).awaitTermination()
 
 
+def function():
+    def write(batch, _):
+        batch.write.parquet(f"{root}/out/each", "append")
+        batch.write.save(f"{root}/out/each_delta", "delta", "append")
+        batch.withColumn("part", F.col("id") % 4).repartition("part").write.parquet(f"{root}/out/each_part", "append", "part")
+
+    source = spark.readStream.load(f"{root}/in/gzip", "json", SCHEMA).selectExpr("id", "rpad(name, 1000, '.') name")
+    source.writeStream.trigger(availableNow=True).foreachBatch(write).start().awaitTermination()
+
+
 def documents():
     """Each id is in four places of the input, and the last one counts."""
     options = json.loads(spark.conf.get("spark.test.store"))

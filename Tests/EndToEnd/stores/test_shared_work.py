@@ -100,7 +100,7 @@ def run_parts(millrace, cluster, directory):
         with start_job(millrace, node, directory, PROGRAM, settings, tap) as job:
             driver = job.start_driver(str(root), *names, stdout=subprocess.PIPE, text=True)
             output = driver.communicate(timeout=TIMEOUT)[0]
-        assert driver.returncode == 0 and ("only in the driver" not in job.log()) == is_shared, job.log()
+        assert driver.returncode == 0 and ("only in the driver, because" not in job.log()) == is_shared, job.log()
         return list(map(json.loads, output.splitlines()))
 
     run.sent = []
@@ -148,6 +148,17 @@ def test_layouts_and_modes_of_files_are_those_of_one_process(run_parts, director
     assert [stored(out / f"grouped/part={part}") for part in range(3)] == [ROWS[part::3] for part in range(3)]
     assert len(parts(out / "grouped")) == 3
     assert (sorted(stored(out / "distinct")), writers(out / "distinct")) == (ROWS, {0, 1, 2})
+
+
+@pytest.mark.slow
+def test_each_process_writes_a_part_of_a_function_batch(run_parts, directory):
+    run_parts("function")
+    out, rows = directory / "data/out", [(number, name.ljust(1000, ".")[:1000]) for number, name in ROWS]
+
+    assert (sorted(stored(out / "each")), writers(out / "each")) == (rows, {0, 1, 2})
+    assert (in_delta(out / "each_delta"), len(deltalake.DeltaTable(out / "each_delta").file_uris())) == (rows, 3)
+    assert [sorted(stored(out / f"each_part/part={part}")) for part in range(4)] == [rows[part::4] for part in range(4)]
+    assert len(parts(out / "each_part")) == 4
 
 
 def add_delta_input(root):

@@ -44,12 +44,20 @@ package enum BatchQuery {
             settings: settings, environment: environment,
             provenance: origin.map { QueryProvenance(origin: $0, relation: relation) },
             isCancelled: isCancelled)
-        return try run(relation, isPlanned: false, order: .loose, planner: plan, context) {
+        let result: QueryResult = try run(
+            relation, isPlanned: false, order: .loose, planner: plan, context
+        ) {
             own, lanes in
             guard let plan, let group = lanes.group else { return .rows(own) }
             return try group.store(own, in: lanes, plan: plan.plan).map(QueryResult.stored)
                 ?? .rows(try group.gathered(after: own))
         }
+        guard let plan, case .rows(let rows) = result else { return result }
+        do {
+            return try ScatteredWrite.run(
+                rows, plan, resources: settings.resources, in: environment, isCancelled: isCancelled
+            ).map(QueryResult.stored) ?? result
+        } catch { throw SparkError(running: error) }
     }
 
     static func run(

@@ -37,14 +37,16 @@ package enum DriverSteps {
         }
 
         var text: String {
-            let sharing = "for files, use a bucket or spark.millrace.sharedPaths"
-            func kind(_ description: String) -> Substring { description.prefix(while: \.isLetter) }
+            let sharing = "; for files, use a bucket or spark.millrace.sharedPaths"
+            func text(_ role: String, _ description: String, _ limit: String) -> String {
+                let kind = description.prefix(while: \.isLetter)
+                let hasPath = kind.hasPrefix("File") || description.contains("[/")
+                return "the \(role) \(kind), which \(limit)" + (hasPath ? sharing : "")
+            }
             return switch self {
-            case .source(let name):
-                "the source \(kind(name)), which only the driver reads; \(sharing)"
-            case .sink(let name):
-                "the sink \(kind(name)), which runs only in the driver; \(sharing)"
-            case .input: "a query whose input only the driver reads; \(sharing)"
+            case .source(let name): text("source", name, "only the driver reads")
+            case .sink(let name): text("sink", name, "runs only in the driver")
+            case .input: "a query whose input only the driver reads" + sharing
             case .sort: "a query that sorts all its rows in one lane"
             case .query: "a query that runs only in the driver"
             }

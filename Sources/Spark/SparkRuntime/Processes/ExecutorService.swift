@@ -2,7 +2,7 @@ internal import LaneHost
 internal import MillraceStreamCore
 internal import QueryHost
 package import SQLPython
-internal import SQLValues
+package import SQLValues
 package import SparkPlans
 internal import SparkWire
 
@@ -19,6 +19,8 @@ package final class ExecutorService: Sendable {
     private let processes: JobProcesses
     private let environment: QueryEnvironment
     private let python: PythonPool
+    /// For work without a plan.
+    private let settings: QuerySettings
     private let replay: Replay
     private let join: Join
     /// The attempt that has the local copies of each checkpoint.
@@ -26,9 +28,10 @@ package final class ExecutorService: Sendable {
 
     package init(
         _ processes: JobProcesses, python: PythonPool, in environment: QueryEnvironment,
-        join: @escaping Join, replay: @escaping Replay
+        settings: QuerySettings, join: @escaping Join, replay: @escaping Replay
     ) {
         self.join = join
+        self.settings = settings
         self.python = python
         self.processes = processes
         self.environment = environment
@@ -92,6 +95,12 @@ package final class ExecutorService: Sendable {
         let definition = try ProtoMessage<DefinitionField>(message.content[...])
         if let task = definition.bytes(.team) {
             return try join(Array(task), try ProcessTeam(joining: channel))
+        }
+        if let type = definition.bytes(.writtenType) {
+            let context = ScanContext(settings: settings, environment: environment) {
+                endpoint.read { $0.ending(of: id) != nil }
+            }
+            try ScatteredWrite.follow(type, in: try ProcessTeam(joining: channel), context)
         }
         let executor: QueryExecutor
         do {

@@ -25,10 +25,11 @@ final class HeartbeatReader {
         link = try PartitionLink(partition, settings)
     }
 
+    /// Never returns. Swift 6.2 crashes on its optimized caller if the type says so.
     /// - Parameters:
     ///   - didOpen: Is called once, when later records are sure to be read.
     ///   - receive: Gets the value of each record, and an empty one for a damaged batch.
-    func run(didOpen: () -> Void, receive: (Bytes) -> Void) -> Never {
+    func run(didOpen: () -> Void, receive: (Bytes) -> Void) {
         var failingSince: ContinuousClock.Instant?
         while true {
             do {

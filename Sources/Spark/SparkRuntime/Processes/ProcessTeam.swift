@@ -16,8 +16,9 @@ package final class ProcessTeam: Sendable {
     /// The driver is 0.
     package let rank: Int
     /// Needs no lock: only the thread of the attempt calls these methods.
-    private nonisolated(unsafe) let channel: AttemptChannel
-    private var executors: [Int] { Array(channel.members.indices.dropFirst()) }
+    nonisolated(unsafe) let channel: AttemptChannel
+    var count: Int { channel.members.count }
+    var executors: [Int] { Array(channel.members.indices.dropFirst()) }
 
     private init(rank: Int, channel: AttemptChannel) {
         self.rank = rank
@@ -34,6 +35,14 @@ package final class ProcessTeam: Sendable {
         isCancelled: @escaping @Sendable () -> Bool, size: (Int) throws -> Int,
         _ body: (ProcessTeam?) throws -> Value
     ) throws -> Value {
+        try run(.team, task, in: environment, isCancelled: isCancelled, size: size, body)
+    }
+
+    static func run<Value>(
+        _ field: DefinitionField, _ task: [UInt8], in environment: QueryEnvironment,
+        isCancelled: @escaping @Sendable () -> Bool, size: (Int) throws -> Int,
+        _ body: (ProcessTeam?) throws -> Value
+    ) throws -> Value {
         guard let spread = QuerySpread(in: environment, isCancelled: isCancelled) else {
             return try body(nil)
         }
@@ -41,7 +50,7 @@ package final class ProcessTeam: Sendable {
             do {
                 guard try size(2) > 1, let channel = try spread.open(size: size) else { break }
                 let team = ProcessTeam(rank: 0, channel: channel)
-                let definition = MessageWriter<DefinitionField> { $0.add(.team, bytes: task) }
+                let definition = MessageWriter<DefinitionField> { $0.add(field, bytes: task) }
                 for executor in team.executors {
                     try channel.send(.prepare, bytes: definition.bytes, to: executor)
                     try channel.send(.load, value: Place(rank: executor), to: [executor])
@@ -65,35 +74,38 @@ package final class ProcessTeam: Sendable {
 
     // MARK: Rows and commands
 
+    /// Consecutive parts of about equal size, one for each process.
+    func shares(of rows: StoredRows) -> [ArraySlice<RowBlock>] {
+        var rest = rows.blocks[...]
+        var taken = 0
+        return (1...count).map { number in
+            let own = rest.prefix { block in
+                guard (2 * taken + block.rowCount) * count <= 2 * rows.count * number else {
+                    return false
+                }
+                taken += block.rowCount
+                return true
+            }
+            rest = rest.dropFirst(own.count)
+            return own
+        }
+    }
+
     /// Sends each executor a consecutive part.
     /// - Returns: the first part.
     package func scatter(_ rows: StoredRows) throws -> StoredRows {
-        let count = channel.members.count
-        let part = StoredRows.Builder(types: rows.types)
-        var blocks = rows.blocks[...]
-        var taken = 0
-        var own: StoredRows?
-        for process in 0..<count {
-            while let block = blocks.first,
-                (2 * taken + block.rowCount) * count <= 2 * rows.count * (process + 1)
-            {
-                blocks.removeFirst()
-                taken += block.rowCount
-                defer { block.releasePages() }
-                guard process > 0 else {
-                    part.append(encoded: block.bytes, rowCount: block.rowCount)
-                    continue
-                }
-                try channel.send(.rows, block, labels: (0, 0), isLast: false, to: process)
+        try scatter(shares(of: rows), types: rows.types)
+    }
+
+    func scatter(_ parts: [ArraySlice<RowBlock>], types: [SQLType]) throws -> StoredRows {
+        for executor in executors {
+            for block in parts[executor] {
+                try channel.send(.rows, block, labels: (0, 0), isLast: false, to: executor)
             }
-            guard process > 0 else {
-                own = try part.take()
-                continue
-            }
-            try channel.send(.rows, nil, labels: (0, 0), isLast: true, to: process)
+            try channel.send(.rows, nil, labels: (0, 0), isLast: true, to: executor)
+            try channel.flush()
         }
-        try channel.flush()
-        return own ?? rows
+        return StoredRows(types: types, blocks: Array(parts[0]))
     }
 
     /// Waits for this executor's part of `scatter`.

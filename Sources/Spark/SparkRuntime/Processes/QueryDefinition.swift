@@ -49,8 +49,8 @@ struct QueryTask: StatusRecord {
 enum DefinitionField: Int, ProtoField {
     case task = 1
     case recipe, relation, part, module
-    /// The only field for a `ProcessTeam`.
-    case team
+    /// The only field for a `ProcessTeam`: its task, or the type of the rows that it writes.
+    case team, writtenType
 }
 
 extension QueryProvenance {

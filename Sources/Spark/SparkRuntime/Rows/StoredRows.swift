@@ -11,7 +11,7 @@ package final class StoredRows: FixedRows, Sequence {
     package let byteCount: Int
     package let blocks: [RowBlock]
 
-    private init(types: [SQLType], blocks: [RowBlock]) {
+    init(types: [SQLType], blocks: [RowBlock]) {
         self.types = types
         self.blocks = blocks
         count = blocks.reduce(0) { $0 + $1.rowCount }
