@@ -3,6 +3,7 @@ internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
+internal import MillraceStreamCore
 internal import MillraceStreams
 internal import QueryHost
 internal import SparkWire
@@ -15,29 +16,32 @@ final class HeartbeatReader {
     private let partition: NamedPartition
     private let cluster: SparkCluster
     private let link: PartitionLink
+    private let connections: PeerConnections
+    private let seal: HeartbeatSeal
     private var offset: Int64?
     private var attemptsBeyondEnd = 0
 
     /// Call it on the thread that then calls `run`.
-    init(_ partition: NamedPartition, in cluster: SparkCluster, settings: ClientSettings) throws {
+    init(
+        _ partition: NamedPartition, in cluster: SparkCluster, settings: ClientSettings,
+        for connections: PeerConnections
+    ) throws {
+        self.connections = connections
+        seal = HeartbeatSeal(key: connections.key)
         self.partition = partition
         self.cluster = cluster
         link = try PartitionLink(partition, settings)
     }
 
-    /// Never returns. Swift 6.2 crashes on its optimized caller if the type says so.
-    /// - Parameters:
-    ///   - didOpen: Is called once, when later records are sure to be read.
-    ///   - receive: Gets the value of each record, and an empty one for a damaged batch.
-    func run(didOpen: () -> Void, receive: (Bytes) -> Void) {
+    func run() -> Never {
         var failingSince: ContinuousClock.Instant?
         while true {
             do {
                 if let offset {
-                    try fetch(from: offset, receive)
+                    try fetch(from: offset)
                 } else {
                     offset = try link.offset(at: .latest)
-                    didOpen()
+                    connections.update { $0.roster.isListening = true }
                 }
                 failingSince = nil
             } catch {
@@ -53,9 +57,9 @@ final class HeartbeatReader {
         }
     }
 
-    private func fetch(from start: Int64, _ receive: (Bytes) -> Void) throws {
+    private func fetch(from start: Int64) throws {
         do {
-            if let fetched = try link.fetch(from: start) { pass(fetched, to: receive) }
+            if let fetched = try link.fetch(from: start) { receive(fetched) }
         } catch ClientError.refused(.offsetOutOfRange, let text) {
             let first = try link.offset(at: .earliest)
             attemptsBeyondEnd += 1
@@ -66,13 +70,21 @@ final class HeartbeatReader {
         }
     }
 
-    private func pass(_ fetched: FetchedRecords, to receive: (Bytes) -> Void) {
+    private func receive(_ fetched: FetchedRecords) {
         let isRead = try? Cluster.forEachRecord(in: fetched) { _, _, value in
             receive(value?.assumingMemoryBound(to: UInt8.self) ?? Bytes(start: nil, count: 0))
             return true
         }
-        if isRead == nil { receive(Bytes(start: nil, count: 0)) }
+        if isRead == nil { connections.endpoint.take { $0.drop() } }
+        connections.followRoster()
         offset = fetched.next.rawValue
         attemptsBeyondEnd = 0
+    }
+
+    private func receive(_ record: Bytes) {
+        guard let (envelope, content) = seal.open(record),
+            let heartbeat = try? ProcessHeartbeat.read(content)
+        else { return connections.endpoint.take { $0.drop() } }
+        connections.update { $0.note(heartbeat, in: envelope) }
     }
 }

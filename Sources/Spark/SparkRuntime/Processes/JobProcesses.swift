@@ -76,7 +76,12 @@ package final class JobProcesses: Sendable {
         spawn("heartbeats", cluster) { [self] in
             let own = try Self.withShortTimeouts(cluster)
             if role.isDriver { retry("prepare", own) { try prepareTopic(own) } }
-            spawn("exchange", cluster) { [self] in try readHeartbeats(cluster) }
+            spawn("exchange", cluster) { [self] in
+                try HeartbeatReader(
+                    NamedPartition(topic, 0), in: cluster,
+                    settings: try Self.shortTimeoutSettings(of: cluster), for: connections
+                ).run()
+            }
             try sendHeartbeats(own, cluster)
         }
     }
@@ -138,22 +143,6 @@ package final class JobProcesses: Sendable {
                 .runtime,
                 "no job has created it, or its max.message.bytes was changed; delete it, or give "
                     + "the job another name")
-        }
-    }
-
-    private func readHeartbeats(_ cluster: SparkCluster) throws {
-        let seal = HeartbeatSeal(key: key)
-        let reader = try HeartbeatReader(
-            NamedPartition(topic, 0), in: cluster,
-            settings: try Self.shortTimeoutSettings(of: cluster))
-        reader.run {
-            endpoint.update { $0.roster.isListening = true }
-        } receive: { record in
-            guard let (envelope, content) = seal.open(record),
-                let heartbeat = try? ProcessHeartbeat.read(content)
-            else { return endpoint.take { $0.drop() } }
-            connections.update { $0.note(heartbeat, in: envelope) }
-            connections.followRoster()
         }
     }
 
