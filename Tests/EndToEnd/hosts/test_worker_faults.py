@@ -1,18 +1,20 @@
 """A job on three hosts of deploy/lab writes streams and batches to a bucket, while its workers fail."""
 import collections
+import importlib.metadata
 import io
 import json
+import tarfile
 import time
 
 import deltalake
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
-from confluent_kafka import Producer
 from harness.background import repeating
 from harness.moto_server import Moto
 from harness.waiting import wait_for_value
-from hosts.hosts import HostedCluster, Hosts
+from hosts.hosts import LAB, Hosts
+from packaging.requirements import Requirement
 from pyiceberg.table import StaticTable
 
 pytestmark = [pytest.mark.slow, pytest.mark.private_host, pytest.mark.needs("lab")]
@@ -20,7 +22,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.private_host, pytest.mark.needs("lab
 WORKERS = {f"w{number}": f"10.77.0.1{number}" for number in (1, 2, 3)}
 KINDS = ("parquet", "delta", "iceberg")
 BATCH_ROWS = 6000
-TIMEOUT = 300
+TIMEOUT = 120
 PROGRAM = f"""import time, uuid
 from pyspark.sql import SparkSession
 spark = SparkSession.builder.getOrCreate()
@@ -79,12 +81,9 @@ class Lake:
 class Job:
     def __init__(self, hosts, lake):
         self.hosts, self.lake, self.count = hosts, lake, 0
-        self.producer = Producer(HostedCluster(hosts).librdkafka())
 
     def send(self):
-        for number in range(self.count, self.count + 200):
-            self.producer.produce("in", str(number))
-        assert self.producer.flush(TIMEOUT) == 0
+        self.hosts.run("millrace", "produce", "in", input="".join(f"{self.count + number}\n" for number in range(200)))
         self.count += 200
 
     def output(self, *words):
@@ -122,6 +121,8 @@ def hosts(millrace, directory):
 def deploy(hosts):
     hosts.run("millrace", "cluster", "init", "--out", "cluster", "--host=a=10.77.0.1",
               *(f"--worker={name}={address}" for name, address in WORKERS.items()))
+    (hosts.folder / "admin/cluster/secrets/app").mkdir(parents=True)
+    (hosts.folder / "admin/cluster/secrets/app/key").write_text("dummy")
     command = ["millrace", "cluster", "deploy", "cluster", "--user", "admin", "--package", *hosts.folder.glob("admin/*.deb")]
 
     hosts.lab("cut", "w1", "w3")
@@ -133,14 +134,36 @@ def deploy(hosts):
     hosts.connect()
 
 
+def files_of(name):
+    """The top-level files of an installed distribution and of all that it requires."""
+    found = importlib.metadata.distribution(name)
+    yield from {found.locate_file(file.parts[0]) for file in found.files if file.parts[0] != ".."}
+    for requirement in map(Requirement, found.requires or []):
+        if not requirement.marker or requirement.marker.evaluate({"extra": ""}):
+            yield from files_of(requirement.name)
+
+
+def add_libraries(hosts):
+    """The hosts have no package index."""
+    archive = hosts.folder / "libraries.tar"
+    with tarfile.open(archive, "w") as tar:
+        names = ("deltalake", "importlib_metadata", "pyiceberg", "pyiceberg-core")
+        for path in {path for name in names for path in files_of(name)}:
+            tar.add(path, path.name)
+    for name in WORKERS:
+        with archive.open("rb") as source:
+            hosts.run(LAB, "on", name, "cd /opt/millrace/python/lib/*/site-packages && tar -x --skip-old-files", stdin=source)
+
+
 def test_output_is_exact_while_workers_are_killed_frozen_cut_off_added_and_removed(hosts):
     deploy(hosts)
+    add_libraries(hosts)
     with Moto(host="10.77.0.254") as moto:
         lake = Lake(moto)
         job = Job(hosts, lake)
         (hosts.folder / "admin/app.py").write_text(PROGRAM)
         settings = {"hadoop.fs.s3a.endpoint": moto.endpoint, "hadoop.fs.s3a.access.key": "dummy", "millrace.lanes": 6,
-                    "hadoop.fs.s3a.secret.key": "dummy", "millrace.splitBytes": "256b"}
+                    "hadoop.fs.s3a.secret.key": "${secret:key}", "millrace.splitBytes": "256b"}
         hosts.run("millrace", "topic", "create", "in", "--partitions=3")
         hosts.run("millrace", "acl", "grant", "--job", "app", "--input", "in")
         hosts.run("millrace", "job", "submit", "app.py", "--processes=2",
