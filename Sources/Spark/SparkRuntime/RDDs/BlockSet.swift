@@ -113,7 +113,7 @@ extension BlockSet {
         init(_ batch: BatchBuilder) { self.batch = batch }
     }
 
-    private static let columnBlockBytes = 1 << 20
+    static let columnBlockBytes = 1 << 20
 
     package static func encode(_ division: RowDivision, budget: Int) throws -> BlockSet {
         try encode(
@@ -122,8 +122,8 @@ extension BlockSet {
         ).finish(partitions: division.count)
     }
 
-    static func encode(
-        _ rows: StoredRows, columns: Range<Int>, budget: Int, isConsecutive: Bool = false,
+    private static func encode(
+        _ rows: StoredRows, columns: Range<Int>, budget: Int, isConsecutive: Bool,
         partition: (StoredRows.Cursor) -> Int
     ) -> Builder {
         let result = Builder(budget: budget)

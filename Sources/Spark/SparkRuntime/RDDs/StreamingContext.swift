@@ -1,6 +1,8 @@
 internal import MillraceClientCore
 internal import MillraceStreamCore
+internal import MillraceStreams
 internal import SQLEngine
+internal import SQLPython
 internal import SQLValues
 internal import SparkWire
 
@@ -61,21 +63,31 @@ package struct ContextBatch {
                     end: $1.upperBound)
             }
         }
-        var latest: (key: [UInt8], number: Int) = ([], 0)
-        let encoded = BlockSet.encode(rows, columns: 3..<6, budget: budget) { row in
-            let key = row.row.prefix(row.cells[0].count + row.cells[1].count + row.cells[2].count)
-            if !key.elementsEqual(latest.key) {
-                let source = Int(row.integer(0) ?? 0)
-                let index = row.integer(2).map { Int32($0) }
-                let topic = row.bytes(1).map { String(decoding: $0, as: UTF8.self) }
+        let encoded = BlockSet.Builder(budget: budget)
+        let writer = ValueWriter()
+        rows.forEachBatch { batch in
+            var rest = batch.rows[...]
+            while let first = rest.first {
+                let run = Selection(rebasing: rest.prefix(Self.runLength(of: rest, in: batch)))
+                rest = rest.dropFirst(run.count)
+
+                let columns = batch.columns
+                let source = Int(columns[0].integers[first])
+                let isTopic = !columns[1].nulls[first]
+                let topic =
+                    isTopic ? String(decoding: columns[1].strings[first], as: UTF8.self) : nil
+                let index = isTopic ? Int32(columns[2].integers[first]) : nil
                 let known = found.firstIndex {
                     $0.source == source && $0.partition == index && $0.topic == topic
                 }
                 if known == nil { found.append(Partition(source: source)) }
-                latest = (Array(key), known ?? found.count - 1)
+                let number = known ?? found.count - 1
+                found[number].rows += run.count
+
+                let part = Batch(columns: Array(columns[3...]), rows: run, details: batch.details)
+                ColumnBlock.write(part, to: writer.reset())
+                encoded.add(writer.bytes, to: number)
             }
-            found[latest.number].rows += 1
-            return latest.number
         }
         let whole = try encoded.finish(partitions: found.count).partitions
         var pieces: [(Partition, [BlockSet.Block])] = []
@@ -91,6 +103,28 @@ package struct ContextBatch {
         time = log.timestamp
         blocks = BlockSet(pieces.map(\.1))
         partitions = pieces.map(\.0)
+    }
+
+    /// How many of the first rows are from one partition, and fit into one block.
+    private static func runLength(of rows: Selection.SubSequence, in batch: Batch) -> Int {
+        guard let first = rows.first else { return 0 }
+        let sources = batch.columns[0]
+        let topics = batch.columns[1]
+        let indexes = batch.columns[2]
+        let contents = (keys: batch.columns[4], values: batch.columns[5])
+        let isTopic = !topics.nulls[first]
+        var bytes = 0
+        return rows.prefix { row in
+            guard bytes <= BlockSet.columnBlockBytes,
+                sources.integers[row] == sources.integers[first],
+                !isTopic
+                    || indexes.integers[row] == indexes.integers[first]
+                        && compareBytes(topics.strings[row], topics.strings[first]) == 0
+            else { return false }
+            if !contents.keys.nulls[row] { bytes += contents.keys.strings[row].count }
+            if !contents.values.nulls[row] { bytes += contents.values.strings[row].count }
+            return true
+        }.count
     }
 }
 
