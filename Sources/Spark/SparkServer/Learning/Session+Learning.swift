@@ -17,6 +17,15 @@ extension TrainingLimits {
     }
 }
 
+extension Relation {
+    fileprivate var keepsRowsInLane: Bool {
+        switch kind {
+        case .scan, .values, .project, .filter, .tableFunction: true
+        default: false
+        }
+    }
+}
+
 extension Session: LearningSession {
     var trainingLimits: TrainingLimits {
         let isCancelled = RequestScope.current?.isCancelled
@@ -30,14 +39,23 @@ extension Session: LearningSession {
     var fileSession: FileSession { data.fileSession }
 
     func table(of relation: ProtoMessage<Proto.Relation>) throws(SparkError) -> PlanTable {
-        try planner.table(of: relation)
+        guard server.options.job?.processes != nil else { return try planner.table(of: relation) }
+        return try planner.table(of: try frame(of: relation))
     }
 
     func table(of frame: DataFrame) throws(SparkError) -> PlanTable { try planner.table(of: frame) }
 
     func rows(of frame: DataFrame) throws(SparkError) -> StoredRows {
-        // Executors cannot repeat the analysis that has added a stage's kernels.
-        RequestScope.current?.origin = nil
+        // Executors cannot repeat the analysis that has added a stage's kernels. After a shuffle,
+        // the order of the rows, and so a model, would depend on the number of processes.
+        let origin = RequestScope.current?.origin
+        defer { RequestScope.current?.origin = origin }
+        if let origin,
+            !PlanGraph([frame.relation]).relations.allSatisfy(\.keepsRowsInLane)
+                || RelationSketch(over: origin.roots).encode(frame.relation) == nil
+        {
+            RequestScope.current?.origin = nil
+        }
         return try data.rows(of: frame, order: .rows)
     }
 
