@@ -58,7 +58,11 @@ extension SparkMode {
             processes, python: session.pool, in: server.queries, settings: session.settings
         ) {
             task, team in
-            try SharedFit.follow(task, in: team) { TrainingLimits(session.settings.resources, $0) }
+            try SharedFit.follow(task, in: team) { memoryBytes, check in
+                var resources = session.settings.resources
+                resources.memory = memoryBytes
+                return TrainingLimits(resources, check)
+            }
         } replay: { recipe, modules in
             try session.artifacts.add(modules: modules)
             return try PlanReplay(recipe, in: session) { recorded in

@@ -55,7 +55,7 @@ extension FileWrite {
             let output = try output(of: compute, attempts: &attempts, isCancelled)
             let start = ContinuousClock.now
             defer {
-                if case .unwritten = output { DriverSteps.note(.sink("FileSink"), since: start) }
+                if !isShared(address) { DriverSteps.note(.sink("FileSink"), since: start) }
             }
             if address.bucket == nil, replacesAll || address.localType == nil,
                 try replaceDirectory(with: output, known: known, isNew: !replacesAll, isCancelled)

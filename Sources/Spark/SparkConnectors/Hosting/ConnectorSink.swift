@@ -136,7 +136,10 @@ package final class ConnectorSink: BatchSink {
         try run.reporting {
             switch result {
             case .rows(let rows):
-                try DriverSteps.measure(.sink(description)) { try run.write(rows, batchID: 0) }
+                // A shared sink gets the rows here only if they are few.
+                try DriverSteps.measure(isShared ? nil : .sink(description)) {
+                    try run.write(rows, batchID: 0)
+                }
             // Without a checkpoint, a commit is never repeated.
             case .stored(let results): _ = try run.commit(results, batchID: 0)
             }

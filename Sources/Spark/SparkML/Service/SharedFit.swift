@@ -12,6 +12,8 @@ package final class SharedFit: FitTeam {
         /// The names of the vectors, labels and weights.
         var columns: [String]
         var setCount: Int
+        /// The program can have changed the limit.
+        var memoryBytes: Int
     }
 
     private static let types: [SQLType] = [.vector, .double, .double]
@@ -48,7 +50,9 @@ package final class SharedFit: FitTeam {
         let inputs = try stages[0].trainingInputs()
         let all = try stages.map { try $0.storedRows(try $0.trainingInputs(), in: session) }
         let limits = session.trainingLimits
-        let task = Task(stage: inputs[0].stage, columns: inputs.map(\.column), setCount: all.count)
+        let task = Task(
+            stage: inputs[0].stage, columns: inputs.map(\.column), setCount: all.count,
+            memoryBytes: limits.memoryBytes)
         return try ProcessTeam.run(try json(task), in: session.queryEnvironment) {
             (try? limits.checkCancellation()) == nil
         } size: { available in
@@ -69,21 +73,23 @@ package final class SharedFit: FitTeam {
     }
 
     /// Does an executor's part.
-    /// - Parameter limits: Gets the check for cancellation.
+    /// - Parameter limits: Gets the memory limit and the check for cancellation.
     package static func follow(
         _ json: [UInt8], in team: ProcessTeam,
-        limits: (@escaping @Sendable () throws -> Void) -> TrainingLimits
+        limits: (Int, @escaping @Sendable () throws -> Void) -> TrainingLimits
     ) throws {
         let task: Task = try value(json)
         let inputs = zip(task.columns, types).map {
             KernelInput(stage: task.stage, column: $0, value: .column(0, $1))
         }
+        let own = limits(task.memoryBytes) { try team.check() }
         var problem: String?
         do {
             let sets = try (0..<task.setCount).map { _ in
                 let rows = try team.receiveRows(types: types)
                 return try TrainingSet(
-                    InputRows(rows, inputs: inputs, limits: limits { try team.check() }),
+                    InputRows(
+                        rows, inputs: inputs, limits: own),
                     team: SharedFit(team))
             }
             try sets[0].follow(

@@ -39,7 +39,8 @@ package enum DriverSteps {
         var text: String {
             let sharing = "; for files, use a bucket or spark.millrace.sharedPaths"
             func text(_ role: String, _ description: String, _ limit: String) -> String {
-                let kind = description.prefix(while: \.isLetter)
+                // The name of a store's format is in the brackets.
+                let kind = description.trimmingPrefix("PythonSink[").prefix(while: \.isLetter)
                 let hasPath = kind.hasPrefix("File") || description.contains("[/")
                 return "the \(role) \(kind), which \(limit)" + (hasPath ? sharing : "")
             }
@@ -48,7 +49,8 @@ package enum DriverSteps {
             case .sink(let name): text("sink", name, "runs only in the driver")
             case .input: "a query whose input only the driver reads" + sharing
             case .sort: "a query that sorts all its rows in one lane"
-            case .query: "a query that runs only in the driver"
+            case .query:
+                "a query that runs only in the driver; see \"Cores and workers\" in the manual"
             }
         }
     }
@@ -78,6 +80,8 @@ package enum DriverSteps {
     }
 
     package static func note(_ step: Step, since start: ContinuousClock.Instant) {
+        // Such a query is not worth dividing.
+        if case .query = step, .now - start < Self.timeMin / 2 { return }
         let news = state.take { state -> String? in
             guard var own = state else { return nil }
             defer { state = own }

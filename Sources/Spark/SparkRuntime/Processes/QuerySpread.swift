@@ -81,7 +81,7 @@ final class QuerySpread {
                     + "job's log on that worker")
         }
         status.repeatedTriggers += 1
-        cluster.notice("\(loss); the affected queries continue from their last commits")
+        cluster.notice("\(loss); the work that is not committed runs again")
         // The heartbeats that tell which connections are left can arrive after the loss.
         let deadline = ContinuousClock.now + Self.retryDelay * max(count - 1, 0)
         while .now < deadline, !isCancelled() { usleep(50_000) }

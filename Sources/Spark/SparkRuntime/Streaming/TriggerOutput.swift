@@ -110,8 +110,8 @@ final class TriggerOutput {
                 try external?.plan(batchID: batch.next, rows: $0)
             }
             if try results.flatMap({ try external?.commit($0, batchID: batch.next) }) != true {
-                // The stages of a context use the executors.
-                try DriverSteps.measure(context == nil ? .sink(description) : nil) {
+                // The stages of a context use the executors, and a shared sink has got few rows.
+                try DriverSteps.measure(context == nil && !isShared ? .sink(description) : nil) {
                     try callback.call(batch, try query.group?.gathered(after: own) ?? own)
                 }
             }
