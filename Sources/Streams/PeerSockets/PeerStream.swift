@@ -6,7 +6,7 @@ internal import MillraceBase
 /// key, which is the pre-shared key, so neither needs a certificate. One thread at a time uses it.
 package final class PeerStream {
     private static let bufferBytes = 128 << 10
-    /// OpenSSL's contexts are safe to share once they are set up.
+    /// Needs no lock: it never changes after `makeContext`, and `SSL_new` is thread-safe.
     private nonisolated(unsafe) static let context = makeContext()
 
     package let socket: PeerSocket

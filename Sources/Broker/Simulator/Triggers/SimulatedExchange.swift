@@ -44,7 +44,7 @@ final class SimulatedExchange {
     private var arrivals: [RunID: Int64] = [:]
     /// The partition of the heartbeats has no leader until then.
     private var heartbeatsResumeAt: Int64 = 0
-    /// Until when no connection can be opened, by sender and receiver.
+    /// The end time of each network partition, by sender and receiver.
     private var cuts: [[RunID]: Int64] = [:]
 
     init(_ world: World, _ job: TriggerJob) {

@@ -1,5 +1,5 @@
 /// The processes that fit one model. Each has a consecutive part of the rows and runs the same
-/// code, which adds up the results of each pass over the rows. The driver has the first part.
+/// code, which sums their results in each iteration. The driver has the first part.
 package protocol FitTeam: AnyObject, Sendable {
     /// The driver is 0.
     var rank: Int { get }

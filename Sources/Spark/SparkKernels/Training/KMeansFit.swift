@@ -63,7 +63,7 @@ package struct KMeansFit {
                 }
                 let sums = try set.gather([new.reduce(0, +)]).map { $0[0] }
                 let lowest = best?.totals.reduce(0, +)
-                // Of sums that differ only by rounding, the first wins.
+                // The first candidate is kept if the sums differ only by rounding.
                 if lowest.map({ sums.reduce(0, +) < $0 * (1 - 1e-12) }) ?? true {
                     best = (point, new, sums)
                 }

@@ -85,7 +85,7 @@ final class SplitFinder {
         let kind = data.features[place].kind
         let bins = data.features[place].bins
         func add(_ bin: Int) { for part in 0..<width { left[part] += first[bin * width + part] } }
-        // Of splits whose gains differ only by rounding, the first wins.
+        // The first split is kept if the gains differ only by rounding.
         func isBest() -> Bool {
             guard let gain = gain(impurity), gain > best.gain + 1e-12 * impurity else {
                 return false

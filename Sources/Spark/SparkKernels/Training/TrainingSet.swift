@@ -116,7 +116,7 @@ package struct TrainingSet: Sendable {
     let team: (any FitTeam)?
     /// The rows of the processes before this one.
     private(set) var firstRow = 0
-    /// Of all processes.
+    /// The totals over all processes.
     private(set) var totalCount = 0
     private(set) var totalWeight = 0.0
     private(set) var totalValues = 0

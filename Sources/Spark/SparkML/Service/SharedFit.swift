@@ -42,7 +42,7 @@ package final class SharedFit: FitTeam {
     }
 
     /// Runs one fit over the training sets of some stages, again if it loses a process.
-    /// - Parameter numbers: How many numbers one pass over the rows yields, given their size.
+    /// - Parameter numbers: The number of sums in one iteration, given the size of the vectors.
     static func run<Value>(
         over stages: [Stage], in session: any LearningSession, numbers: (Int) throws -> Int,
         _ fit: ([TrainingSet]) throws -> Value

@@ -35,7 +35,7 @@ enum PeerFrames {
 /// no query waits for another: messages that pile up wait on disk.
 final class PeerReceiver {
     private final class Body: HeldBytes {
-        /// Of all connections.
+        /// The memory that the messages of all connections use.
         static let heapBytes = Atomic(0)
 
         private let block: RowBlock

@@ -15,7 +15,8 @@ package final class ProcessTeam: Sendable {
 
     /// The driver is 0.
     package let rank: Int
-    /// Needs no lock: only the thread of the attempt calls these methods.
+    /// Needs no lock: only the thread of the attempt calls these methods. The type is `Sendable`
+    /// because a fit shares its training set with other threads, which read only `rank`.
     nonisolated(unsafe) let channel: AttemptChannel
     var count: Int { channel.members.count }
     var executors: [Int] { Array(channel.members.indices.dropFirst()) }

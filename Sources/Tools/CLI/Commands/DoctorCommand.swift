@@ -11,7 +11,8 @@ enum DoctorCommand {
         details: """
             Checks name resolution, every bootstrap and advertised address, TLS, the login, the
             brokers' clocks and a group coordinator. It writes one record to each broker and reads
-            it back, in a scratch topic that it deletes afterwards.
+            it back, in a scratch topic that it deletes afterwards. It also warns if workers
+            cannot reach each other's port.
 
             Prints the first failure with its fix, or settings for kafka-python, librdkafka and
             Java. The settings read secrets from environment variables. --timeout bounds the whole

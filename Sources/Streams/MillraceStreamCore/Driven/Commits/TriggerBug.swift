@@ -24,7 +24,7 @@ package enum TriggerBug: String, CaseIterable, Sendable {
     case twoWriters = "triggers.twoWriters"
     /// A run takes its expired transactional id again without looking for a successor.
     case renewExpiredID = "triggers.renewExpiredID"
-    /// The attempts of two processes go on after a connection between them has lost messages.
+    /// The attempts of two processes continue after their connection has lost messages.
     case resumeConnection = "triggers.resumeConnection"
     /// The driver commits before the last executor has written its files.
     case skipStored = "triggers.skipStored"
