@@ -6,9 +6,13 @@ struct RecentTime {
 
     /// Adds a period that ends now.
     mutating func add(since start: ContinuousClock.Instant) {
+        add((.now - start) / .seconds(1))
+    }
+
+    mutating func add(_ period: Double) {
         let now = ContinuousClock.now
-        let pause = max((start - end) / .seconds(1), 0)
-        seconds = min(max(seconds - pause / 2, 0) + (now - start) / .seconds(1), 1)
+        let pause = max((now - end) / .seconds(1) - period, 0)
+        seconds = min(max(seconds - pause / 2, 0) + period, 1)
         end = now
     }
 }
@@ -43,12 +47,13 @@ struct CallCost {
 
     mutating func beginRequest() { sample = 0 }
 
-    mutating func record(items: Int, since start: ContinuousClock.Instant, isFirstCall: Bool) {
-        let time = (ContinuousClock.now - start) / .seconds(1)
+    /// - Parameter time: Without the waits for a processor. With them, a busy host would get
+    ///   smaller pieces and more processes, and so more work.
+    mutating func record(items: Int, time: Double, isFirstCall: Bool) {
         guard !isFirstCall || time > Self.warmUp else { return }
         perItem = time / Double(max(items, 1))
         sample += time
-        recent.add(since: start)
+        recent.add(time)
     }
 
     /// Whether one more process should help with the items that no process has yet.

@@ -16,7 +16,6 @@ final class PickleCaller {
     private struct Slot {
         var worker: PythonPool.Worker
         var items: Range<Int>?
-        var start = ContinuousClock.now
     }
 
     /// A request for groups ends early when its responses have this size.
@@ -94,7 +93,6 @@ final class PickleCaller {
                 begin(operation)
                 do { try body(items) } catch { throw PythonFailure("\(error)") }
                 slots[index].items = items
-                slots[index].start = .now
                 do { try slots[index].worker.process.post(request) } catch { fail(items, error) }
             }
             guard slots.contains(where: { $0.items?.lowerBound ?? end < end }) else { break }
@@ -172,7 +170,9 @@ final class PickleCaller {
             slot.worker.suspended.insert(number)
             isSuspended = true
         }
-        let response = try slot.worker.process.receive()
+        var response = try slot.worker.process.receive()
+        let time = response.suffix(8).reversed().reduce(0) { $0 << 8 | UInt64($1) }
+        response.removeLast(min(8, response.count))
         let count = try response.withUnsafeBufferPointer { bytes throws(PythonFailure) in
             var reader = ResponseReader(bytes)
             _ = try reader.take(1)
@@ -184,7 +184,7 @@ final class PickleCaller {
         }
         let isFirst = slot.worker.called.insert(number).inserted
         if isFirst { pool.expectStart(for: query, within: .zero) }
-        cost.record(items: count, since: slot.start, isFirstCall: isFirst)
+        cost.record(items: count, time: Double(bitPattern: time), isFirstCall: isFirst)
         return (items.prefix(count), response)
     }
 

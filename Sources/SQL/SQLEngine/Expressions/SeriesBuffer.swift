@@ -36,6 +36,9 @@ final class SeriesBuffer {
     /// The sizes are checked after this many rows, or after each row if those exceed the bytes.
     private static let copiedRowsMax = 128
     private static let copiedBytesMax = 1 << 20
+    /// A Series of this size ends with its Kafka partition, as in Spark, so that several processes
+    /// can share the rows of a trigger.
+    private static let sourceRowsMin = 128
 
     private let context: OperatorContext
     private let function: PythonFunction
@@ -52,6 +55,7 @@ final class SeriesBuffer {
     private var complete: [[Part]] = []
     private var openRows = 0
     private var openPartition: Int64?
+    private var openSource: Int32 = 0
     /// The parts that Python has received, and how many of their rows have results.
     private var sent: [Part] = []
     private var filled = (parts: 0, rows: 0)
@@ -82,13 +86,27 @@ final class SeriesBuffer {
         program.run(batch) { input, arguments in
             var rest = arguments.rows
             while !rest.isEmpty, !hasFailed {
-                let rows = rowsOfOnePartition(rest, arguments.columns)
+                let first = rowsOfOneSource(rest, input.details)
+                let rows = rowsOfOnePartition(first, arguments.columns)
                 if open.last?.rows.isFull ?? true { beginPart() }
                 let count = add(rows, of: input, arguments.columns, to: open[open.count - 1])
                 rest = Selection(rebasing: rest[count...])
                 if openRows == rowsMax { endSeries() }
             }
         }
+    }
+
+    /// The first rows. Those of another Kafka partition end an open Series that is large enough.
+    private func rowsOfOneSource(_ all: Selection, _ details: UnsafeMutablePointer<RowDetails>)
+        -> Selection
+    {
+        guard !context.query.settings.isBounded, !isIterator else { return all }
+
+        let source = details[all[0]].origin.partition
+        let isNew = exchange(&openSource, with: source) != source
+        if isNew, openRows >= Self.sourceRowsMin { endSeries() }
+        let first = all.prefix(Self.copiedRowsMax)
+        return Selection(rebasing: first.prefix { details[$0].origin.partition == source })
     }
 
     /// The first rows. If the function follows partitions, a new one ends the open Series.

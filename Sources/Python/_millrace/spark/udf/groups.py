@@ -5,7 +5,6 @@ import functools
 import inspect
 import struct
 import threading
-import time
 from array import array
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -168,13 +167,12 @@ class GroupFunction:
         start = 0
         states: list[bytes] = []
         results = Results()
-        deadline = time.monotonic() + self.spec.pause_seconds
         for number, (size, state) in enumerate(groups):
             for columns in self.call(self.key(keys, start), functools.partial(rows.frames, start, size), state):
                 results.add(number, columns)
             states.append(self.write_state(state))
             start += max(size, 1)
-            if time.monotonic() > deadline:
+            if self.spec.stopwatch.must_pause():
                 break
         return b"".join([struct.pack("<cII", b"R", len(states), sum(map(len, states))), *states, results.take()])
 

@@ -9,7 +9,6 @@ import functools
 import inspect
 import itertools
 import struct
-import time
 from array import array
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -289,8 +288,7 @@ class SeriesFunction:
 
         results: list[pyarrow.Array] = []
         done = 0
-        deadline = time.monotonic() + self.spec.pause_seconds
-        while done < count and (not done or time.monotonic() < deadline):
+        while done < count and not (done and self.spec.stopwatch.must_pause()):
             for values, size in self.read_series(reader):
                 result = self.apply_to_partitions(values[:-1], values[-1]) if self.spec.hidden else self.apply(values, size)
                 results.append(result)
@@ -365,7 +363,7 @@ class AggregateFunction:
     def __init__(self, spec: Any) -> None:
         kind = spec.inputs[0].dataType
         self.function = spec.function
-        self.pause_seconds = spec.pause_seconds
+        self.stopwatch = spec.stopwatch
         self.inputs = [Column(field.dataType, spec.zone) for field in kind.elementType]
         self.result = Column(spec.results[0].dataType, spec.zone)
 
@@ -378,11 +376,10 @@ class AggregateFunction:
 
         results = []
         start = 0
-        deadline = time.monotonic() + self.pause_seconds
         for size in sizes:
             results.append(self.function(*[column.series(start, size) for column in columns]))
             start += size
-            if time.monotonic() > deadline:
+            if self.stopwatch.must_pause():
                 break
 
         values = self.result.from_arrow(self.result.from_series(pandas.Series(results, dtype=object)))

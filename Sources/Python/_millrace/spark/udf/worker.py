@@ -20,7 +20,7 @@
               I                                                       a streamed call needs its next rows
 
 A slow function responds to C and G with the results of only the first items. The server sends the others again, and can
-divide them among processes.
+divide them among processes. For that, R and X end with the seconds of the request, as a double.
 
 The lists in L, and the numbers and states in G, are nested values. A group is its size, its timeout and its state. Size 0
 means that it has timed out; it then has one row, with its key.
@@ -55,10 +55,10 @@ from _millrace.spark.imports import after_import
 from _millrace.spark.shared import AddedModules
 from _millrace.spark.syntax import python_2_advice
 from _millrace.spark.udf import task_context
+from _millrace.spark.udf.stopwatch import Stopwatch
 
 ROWS, ARROW_ROWS, SERIES, AGGREGATE, SERIES_ITERATOR = 100, 101, 200, 202, 204
-# A request returns its first results after this time.
-PAUSE_SECONDS = 0.05
+stopwatch = Stopwatch()
 # The packages whose names differ from those of their modules.
 PACKAGES = {"pyspark": "pyspark-client", "sklearn": "scikit-learn", "skimage": "scikit-image", "cv2": "opencv-python",
             "PIL": "pillow", "yaml": "pyyaml", "bs4": "beautifulsoup4", "dotenv": "python-dotenv", "kafka": "kafka-python"}
@@ -183,7 +183,7 @@ class Spec:
         options, paths, keywords, tokens = (array_type(STRING, False).read_nested(reader, False) for _ in range(4))
         version, evaluation, self.zone, key_count, self.timeout, batch_rows = options
         self.evaluation, self.key_count = int(evaluation), int(key_count)
-        self.pause_seconds = PAUSE_SECONDS
+        self.stopwatch = stopwatch
         self.batch_rows = int(batch_rows) if int(batch_rows) > 0 else 1 << 31
         own = "{}.{}".format(*sys.version_info)
         if version != own:
@@ -236,9 +236,9 @@ class RowFunction:
             columns.append(values if convert is self.values.unchanged else map(convert, values))
         results: list[Any] = []
         calls = map(self.function, *columns) if columns else starmap(self.function, repeat((), count))
-        failure, wanted, deadline = b"the function raised StopIteration", 0, time.monotonic() + PAUSE_SECONDS
+        failure, wanted = b"the function raised StopIteration", 0
         try:
-            while len(results) == wanted < count and (not wanted or time.monotonic() < deadline):
+            while len(results) == wanted < count and not (wanted and stopwatch.must_pause()):
                 wanted = min(2 * wanted + 1, wanted + 64, count)
                 results.extend(islice(calls, wanted - len(results)))
         except Exception as error:
@@ -280,7 +280,10 @@ def main(arguments: list[str]) -> None:
                 if operation == b"T":
                     return run_task(reader)
                 task_context.enter(None)
-                return functions[number].stream(reader) if operation == b"M" else functions[number].run(reader)
+                if operation == b"M":
+                    return functions[number].stream(reader)
+                stopwatch.restart()
+                return functions[number].run(reader) + struct.pack("<d", stopwatch.seconds())
             except MemoryError as error:
                 traceback.clear_frames(error.__traceback__)
                 return b"M" + describe(error).encode(errors="replace")
