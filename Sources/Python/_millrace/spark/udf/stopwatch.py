@@ -1,4 +1,5 @@
 """Times the current request without its waits for a processor, so that a busy host does not make requests smaller."""
+import math
 import time
 
 # A request returns its first results after this time.
@@ -17,7 +18,8 @@ def waited_seconds() -> float:
 class Stopwatch:
     """Its time is the CPU time of a function that computes, and includes the waits of one that sleeps or calls a server."""
 
-    start = deadline = earlier_waits = 0.0
+    start = earlier_waits = 0.0
+    deadline = math.inf
 
     def restart(self) -> None:
         self.earlier_waits, self.start = waited_seconds(), time.monotonic()
