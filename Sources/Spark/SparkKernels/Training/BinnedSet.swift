@@ -4,8 +4,8 @@ internal import SQLEngine
 
 /// The rows of a training set as the bins of their features, from which trees build histograms.
 ///
-/// All features share one numbering of the bins. A row leaves out the bins that hold zero, so a
-/// sparse row stays short.
+/// All features share one numbering of the bins. Dense data has a column of bytes for each feature.
+/// Otherwise each row lists its bins, without those that hold zero.
 struct BinnedSet: Sendable {
     /// A feature that can be split.
     struct Feature: Sendable {
@@ -31,6 +31,8 @@ struct BinnedSet: Sendable {
     private(set) var places: [Int32]
     /// The position in `features` for each bin.
     private(set) var owners: [Int32] = []
+    /// For each of `features`, the bin of each row, counted from its first; nil for sparse data.
+    private(set) var columns: [UInt8]?
     private(set) var entries: [UInt32] = []
     /// Where each row starts in `entries`, and where the last one ends.
     private(set) var starts = [0]
@@ -68,23 +70,46 @@ struct BinnedSet: Sendable {
     private mutating func addRows() throws {
         let set = set
         let features = features
-        try set.withRows { rows in
-            for index in 0..<set.count {
-                try rows[index].forEach { feature, value in
-                    guard value != 0, case let place = Int(places[feature]), place >= 0 else {
-                        return
-                    }
-                    let arity = Double(features[place].bins.count)
-                    guard features[place].kind == .continuous || (value >= 0 && value < arity)
-                    else {
-                        throw set.inputs[0].error(
-                            "has the value \(value) in feature \(feature), whose metadata has "
-                                + "\(Int(arity)) categories; fit its indexer on these rows")
-                    }
-                    let bin = features[place].bin(of: value)
-                    if bin != features[place].zeroBin { entries.append(UInt32(bin)) }
+        let count = set.count
+        guard features.count * count <= 4 * set.values.count,
+            features.allSatisfy({ $0.bins.count <= 256 })
+        else {
+            var entries: [UInt32] = []
+            var starts = [0]
+            for row in 0..<count {
+                try forEachBin(ofRow: row) {
+                    if $1 != features[$0].zeroBin { entries.append(UInt32($1)) }
                 }
                 starts.append(entries.count)
+            }
+            self.entries = entries
+            self.starts = starts
+            return
+        }
+
+        var bytes = features.flatMap {
+            repeatElement(UInt8($0.zeroBin - $0.bins.lowerBound), count: count)
+        }
+        let firsts = features.map(\.bins.lowerBound)
+        for row in 0..<count {
+            try forEachBin(ofRow: row) { bytes[$0 * count + row] = UInt8($1 - firsts[$0]) }
+        }
+        columns = bytes
+    }
+
+    /// Calls `body` for each value other than zero.
+    @inline(__always)
+    private func forEachBin(ofRow row: Int, _ body: (_ place: Int, _ bin: Int) -> Void) throws {
+        try set.withRows { rows in
+            try rows[row].forEach { feature, value in
+                guard value != 0, case let place = Int(places[feature]), place >= 0 else { return }
+                let arity = Double(features[place].bins.count)
+                guard features[place].kind == .continuous || (value >= 0 && value < arity) else {
+                    throw set.inputs[0].error(
+                        "has the value \(value) in feature \(feature), whose metadata has "
+                            + "\(Int(arity)) categories; fit its indexer on these rows")
+                }
+                body(place, features[place].bin(of: value))
             }
         }
     }

@@ -2,12 +2,17 @@ internal import Glibc
 internal import MillraceBase
 internal import MillraceKernels
 
-/// Lloyd's algorithm from the centers of greedy k-means++.
+/// Lloyd's algorithm from the centers of greedy k-means++. For a large input, those are chosen among
+/// the candidates of k-means||, which needs only a few passes.
 package struct KMeansFit {
     package private(set) var centers: Centers
     /// The weighted sum of the distances in the last iteration.
     package private(set) var cost = 0.0
     package private(set) var iterations = 0
+
+    /// The values of the rows times the centers.
+    private static let smallWork = 20_000_000
+    private static let candidateRounds = 3
 
     /// Fewer distinct rows than `count` give fewer centers. Small inputs get the best of several
     /// starts, which Spark's wider initial search also protects against a poor one.
@@ -28,17 +33,88 @@ package struct KMeansFit {
         }
         var generator = SeededGenerator(seed: seed)
         func run() throws -> KMeansFit {
+            // The candidates are dense, and must be much fewer than the rows.
+            let isLarge =
+                set.totalValues * count > Self.smallWork && set.totalCount > 50 * count
+                && 4 * set.totalValues >= set.totalCount * set.size
+            let rows =
+                isLarge ? try candidates(set, count: count, isCosine: isCosine, &generator) : set
             var fit = KMeansFit(
-                centers: try seeds(set, count: count, isCosine: isCosine, &generator))
+                centers: try seeds(rows, count: count, isCosine: isCosine, &generator))
             while fit.iterations < iterations, try fit.step(set) > tolerance {}
             return fit
         }
         var best = try run()
-        for _ in 0..<min(4, 20_000_000 / max(set.totalValues * count, 1)) {
+        for _ in 0..<min(4, smallWork / max(set.totalValues * count, 1)) {
             let other = try run()
             if other.cost < best.cost * (1 - 1e-9) { best = other }
         }
         return best
+    }
+
+    /// Draws about twice `count` rows in each pass, by their cost. Each has the weight of the rows
+    /// that are nearest to it. All processes get the same set.
+    private static func candidates(
+        _ set: TrainingSet, count: Int, isCosine: Bool, _ generator: inout SeededGenerator
+    ) throws -> TrainingSet {
+        var points = [[Double]]()
+        var costs = set.weights
+        var nearest = [Int](repeating: 0, count: set.count)
+        var rounds = 0
+        while rounds < candidateRounds || points.count < count,
+            case let total = try set.sum(costs.reduce(0, +)), total > 0
+        {
+            try set.limits.checkCancellation()
+            guard total.isFinite else { throw set.inputs[0].error("is too large; scale it down") }
+            let seed = generator.next()
+            let share = Double(points.isEmpty ? 8 : 2 * count) / total
+            let drawn = costs.indices.filter {
+                set.draw(forRow: $0, seed: seed) < share * costs[$0]
+            }
+            let new = try self.points(ofRows: drawn, in: set, isCosine: isCosine)
+            guard !new.isEmpty else { continue }
+
+            let (clusters, distances) = assign(set, to: Centers(new, isCosine: isCosine))
+            for row in costs.indices {
+                let cost = cost(distances[row], weight: set.weights[row], isCosine: isCosine)
+                guard points.isEmpty || cost < costs[row] else { continue }
+                costs[row] = cost
+                nearest[row] = points.count + Int(clusters[row])
+            }
+            // A sparse row can keep a distance to itself from rounding.
+            for row in drawn { costs[row] = 0 }
+            points += new
+            rounds += 1
+        }
+
+        var weights = [Double](repeating: 0, count: points.count)
+        for (point, weight) in zip(nearest, set.weights) { weights[point] += weight }
+        try set.team?.add(&weights)
+        return try TrainingSet(points: points, weights: weights, like: set)
+    }
+
+    /// The distinct points of some rows of each process.
+    private static func points(ofRows drawn: [Int], in set: TrainingSet, isCosine: Bool) throws
+        -> [[Double]]
+    {
+        var own = [Double](repeating: 0, count: drawn.count * set.size)
+        set.withRows { rows in
+            for (place, row) in drawn.enumerated() {
+                rows[row].forEach { own[place * set.size + $0] = $1 }
+            }
+        }
+
+        let all = Array(try set.gather(own).joined())
+        var seen = Set<[Double]>()
+        return stride(from: 0, to: all.count, by: set.size).compactMap { start in
+            var point = Array(all[start..<start + set.size])
+            if isCosine { normalize(&point) }
+            return seen.insert(point).inserted ? point : nil
+        }
+    }
+
+    private static func cost(_ distance: Double, weight: Double, isCosine: Bool) -> Double {
+        isCosine && distance < 1e-14 ? 0 : distance * weight
     }
 
     private static func seeds(
@@ -58,7 +134,7 @@ package struct KMeansFit {
                 if isCosine { normalize(&point) }
                 var new = assign(set, to: Centers([point], isCosine: isCosine)).distances
                 for row in new.indices {
-                    let cost = isCosine && new[row] < 1e-14 ? 0 : new[row] * set.weights[row]
+                    let cost = cost(new[row], weight: set.weights[row], isCosine: isCosine)
                     new[row] = points.isEmpty ? cost : min(cost, costs[row])
                 }
                 let sums = try set.gather([new.reduce(0, +)]).map { $0[0] }

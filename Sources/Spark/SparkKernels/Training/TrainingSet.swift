@@ -147,6 +147,19 @@ package struct TrainingSet: Sendable {
         guard totalWeight > 0 else { throw inputs[2].error("has only zeros; use a higher weight") }
     }
 
+    /// Weighted points in this process alone, with the size and the limits of another set.
+    init(points: [[Double]], weights: [Double], like other: TrainingSet) throws {
+        team = nil
+        inputs = other.inputs
+        limits = other.limits
+        size = other.size
+        self.weights = weights
+        labels = weights.map { _ in 0 }
+        values = Array(points.joined())
+        starts = (0...points.count).map { (value: $0 * other.size, index: 0) }
+        try addTotals()
+    }
+
     private mutating func addTotals() throws {
         let extremes = [labels.max() ?? 0, labels.first { $0 < 0 || $0 != $0.rounded() } ?? 0]
         let parts = try gather(

@@ -18,7 +18,20 @@ final class TreeGrower {
         var split: (node: Tree.Node, gain: Double, firstChild: Int)?
     }
 
+    /// What is measured at once.
+    private enum Step {
+        /// The statistics of the root or of two siblings. Their parent's histogram is empty unless
+        /// it is worth a subtraction.
+        case sums(Range<Int>, parent: [Double])
+        /// With `sibling`, the histogram of that larger node is the parent's minus this one.
+        case histogram(Int, sibling: (index: Int, parent: [Double])?)
+    }
+
     private typealias Sums = UnsafeMutablePointer<Double>
+
+    /// A subtraction passes on the rounding of the parent, which could decide ties in a small node.
+    private static let subtractedRowsMin = 2048.0
+    private static let keptNumbersMax = 1 << 20
 
     /// What `measure` has found.
     var numbers: [Double] = []
@@ -29,9 +42,9 @@ final class TreeGrower {
     private var counts: [UInt8] = []
     private var rows: [Int32] = []
     private var drafts: [Draft] = []
-    /// The drafts that wait for sums, and those that are being measured.
-    private var open = [0]
-    private var measured: [Int] = []
+    /// The steps that wait, and those that are being measured.
+    private var open = [Step.sums(0..<1, parent: [])]
+    private var measured: [Step] = []
     /// Has only the category sets of the drafts.
     private var categories: Tree
     /// The statistics of a bin, followed by the number of its rows.
@@ -56,6 +69,11 @@ final class TreeGrower {
 
     private func drawSample(seed: UInt64) {
         let rate = settings.samplingRate
+        guard rate < 1 || settings.samplesWithReplacement else {
+            counts = Array(repeating: 1, count: labels.count)
+            return rows = Array(0..<Int32(labels.count))
+        }
+
         // The chance that the sample has a row at most 0, 1, 2 or more times.
         var bounds = [1 - rate]
         if settings.samplesWithReplacement {
@@ -89,68 +107,93 @@ final class TreeGrower {
     func measure(numbers limit: Int) {
         numbers.removeAll(keepingCapacity: true)
         measured.removeAll(keepingCapacity: true)
-        while measured.isEmpty || numbers.count < limit, let index = open.popLast() {
-            measured.append(index)
-            let draft = drafts[index]
+        while measured.isEmpty || numbers.count < limit, let step = open.popLast() {
+            measured.append(step)
             var own: [Double] = []
             swap(&own, &numbers)
             let start = own.count
-            own += repeatElement(0, count: size(of: draft))
+            own += repeatElement(0, count: size(of: step))
             own.withUnsafeMutableBufferPointer {
                 guard let sums = $0.baseAddress?.advanced(by: start) else { return }
-                guard draft.sums.isEmpty else { return addHistogram(of: draft, to: sums) }
-                for place in draft.range { withAdder(ofRow: Int(rows[place])) { $0(sums) } }
+                switch step {
+                case .histogram(let index, _): addHistogram(of: drafts[index], to: sums)
+                case .sums(let nodes, _):
+                    for (place, index) in nodes.enumerated() {
+                        addRows(drafts[index].range, to: sums + place * width)
+                    }
+                }
             }
             numbers = own
         }
     }
 
     func decide() {
-        var own: [Double] = []
-        swap(&own, &numbers)
-        own.withUnsafeMutableBufferPointer {
-            guard var next = $0.baseAddress else { return }
-            for index in measured {
-                let count = size(of: drafts[index])
-                if drafts[index].sums.isEmpty {
-                    note(Array(UnsafeBufferPointer(start: next, count: count)), of: index)
-                } else {
-                    divide(index, by: next)
-                }
-                next += count
+        var rest = numbers[...]
+        for step in measured {
+            let found = Array(rest.prefix(size(of: step)))
+            rest = rest.dropFirst(found.count)
+            switch step {
+            case .sums(let nodes, let parent): note(found, of: nodes, parent: parent)
+            case .histogram(let index, let sibling):
+                if let sibling { divide(sibling.index, by: subtract(found, from: sibling.parent)) }
+                divide(index, by: found)
             }
         }
-        numbers = own
     }
 
-    private func size(of draft: Draft) -> Int {
-        width
-            * (draft.sums.isEmpty
-                ? 1 : draft.places.reduce(0) { $0 + data.features[$1].bins.count })
+    private func size(of step: Step) -> Int {
+        switch step {
+        case .sums(let nodes, _): width * nodes.count
+        case .histogram(let index, _):
+            width * drafts[index].places.reduce(0) { $0 + data.features[$1].bins.count }
+        }
     }
 
     private func impurity(_ sums: [Double]) -> Double {
         sums.dropLast().withUnsafeBufferPointer(settings.impurity.of)
     }
 
-    private func note(_ sums: [Double], of index: Int) {
-        drafts[index].sums = sums
-        guard drafts[index].depth < settings.maxDepth, abs(impurity(sums)) >= .ulpOfOne else {
-            return
+    private func note(_ sums: [Double], of nodes: Range<Int>, parent: [Double]) {
+        for (place, index) in nodes.enumerated() {
+            drafts[index].sums = Array(sums[(place * width)...].prefix(width))
+            guard drafts[index].depth < settings.maxDepth,
+                abs(impurity(drafts[index].sums)) >= .ulpOfOne
+            else { continue }
+            var generator = drafts[index].generator
+            drafts[index].places = selectFeatures(drafts[index].range, &generator)
+            drafts[index].generator = generator
         }
-        var generator = drafts[index].generator
-        drafts[index].places = selectFeatures(drafts[index].range, &generator)
-        drafts[index].generator = generator
-        if !drafts[index].places.isEmpty { open.append(index) }
+
+        let wanted = nodes.filter { !drafts[$0].places.isEmpty }
+        guard !parent.isEmpty, wanted.count == 2,
+            wanted.allSatisfy({ drafts[$0].places.count == data.features.count })
+        else { return open += wanted.reversed().map { .histogram($0, sibling: nil) } }
+
+        let smaller = sums[width - 1] <= sums[2 * width - 1] ? 0 : 1
+        open.append(.histogram(wanted[smaller], sibling: (wanted[1 - smaller], parent)))
     }
 
-    private func divide(_ index: Int, by histogram: Sums) {
+    /// A bin without rows must have no remainder from rounding.
+    private func subtract(_ part: [Double], from whole: [Double]) -> [Double] {
+        var rest = zip(whole, part).map(-)
+        for start in stride(from: 0, to: rest.count, by: width) where rest[start + width - 1] == 0 {
+            for place in start..<start + width { rest[place] = 0 }
+        }
+        return rest
+    }
+
+    private func divide(_ index: Int, by histogram: [Double]) {
         var draft = drafts[index]
         drafts[index].places = []
-        guard
-            let split = finder.best(
-                among: draft.places, in: histogram, of: draft.sums, impurity: impurity(draft.sums))
-        else { return }
+        // The finder fills the bins that hold zero.
+        var filled = histogram
+        let found = filled.withUnsafeMutableBufferPointer { bins in
+            bins.baseAddress.flatMap {
+                finder.best(
+                    among: draft.places, in: $0, of: draft.sums, impurity: impurity(draft.sums))
+            }
+        }
+        guard let split = found else { return }
 
         let feature = data.features[split.place]
         var node = Tree.Node(feature: Int32(feature.index))
@@ -162,31 +205,50 @@ final class TreeGrower {
                 .init(left: split.left.sorted().map(Double.init), count: feature.bins.count))
         }
         drafts[index].split = (node, split.gain, drafts.count)
-        let middle = partition(draft.range, by: node)
-        open += [drafts.count + 1, drafts.count]
+        let middle = partition(draft.range, by: node, split)
+        let subtracts =
+            settings.featuresPerNode >= data.set.size && draft.places.count == data.features.count
+            && draft.sums[width - 1] >= Self.subtractedRowsMin
+            && histogram.count <= Self.keptNumbersMax
+        open.append(.sums(drafts.count..<drafts.count + 2, parent: subtracts ? histogram : []))
         for range in [draft.range.lowerBound..<middle, middle..<draft.range.upperBound] {
             let generator = SeededGenerator(seed: draft.generator.next())
             drafts.append(Draft(range: range, depth: draft.depth + 1, generator: generator))
         }
     }
 
+    /// - Returns: where the right side starts.
+    private func partition(_ range: Range<Int>, by node: Tree.Node, _ split: SplitFinder.Split)
+        -> Int
+    {
+        guard let columns = data.columns else {
+            let categories = categories
+            return data.set.withRows { all in
+                partition(range) { categories.goesLeft(all[$0], at: node) ? 1 : 0 }
+            }
+        }
+
+        var isLeft = [Int](repeating: 0, count: 256)
+        for bin in split.left { isLeft[bin] = 1 }
+        let start = split.place * labels.count
+        return partition(range) { isLeft[Int(columns[start &+ $0])] }
+    }
+
     /// Keeps the order of the rows on each side, so that they are read in ascending order.
-    private func partition(_ range: Range<Int>, by node: Tree.Node) -> Int {
-        let categories = categories
+    /// - Parameter isLeft: Returns 1 or 0 for a row.
+    @inline(__always) private func partition(_ range: Range<Int>, isLeft: (Int) -> Int) -> Int {
         var middle = range.lowerBound
         rows.withUnsafeMutableBufferPointer { rows in
             withUnsafeTemporaryAllocation(of: Int32.self, capacity: range.count + 1) { others in
                 var count = 0
-                data.set.withRows { all in
-                    // Writing to both sides avoids a branch that cannot be predicted.
-                    for place in range {
-                        let row = rows[place]
-                        let step = categories.goesLeft(all[Int(row)], at: node) ? 1 : 0
-                        rows[middle] = row
-                        others[count] = row
-                        middle &+= step
-                        count &+= 1 &- step
-                    }
+                // Writing to both sides avoids a branch that cannot be predicted.
+                for place in range {
+                    let row = rows[place]
+                    let step = isLeft(Int(row))
+                    rows[middle] = row
+                    others[count] = row
+                    middle &+= step
+                    count &+= 1 &- step
                 }
                 for place in 0..<count { rows[middle + place] = others[place] }
             }
@@ -194,23 +256,46 @@ final class TreeGrower {
         return middle
     }
 
-    /// Calls `body` with a function that adds the row to sums.
-    @inline(__always) private func withAdder(ofRow row: Int, _ body: ((Sums) -> Void) -> Void) {
-        let count = Double(counts[row])
-        let label = labels[row]
+    /// Calls `body` with each row, and with a function that adds it to sums.
+    @inline(__always)
+    private func forEachRow(
+        _ range: Range<Int>, _ body: (_ row: Int, _ add: (Sums) -> Void) -> Void
+    ) {
+        let rows = rows
+        let counts = counts
+        let labels = labels
+        let weights = data.set.weights
         let last = width - 1
-        let weight = count * data.set.weights[row]
-        if settings.impurity == .variance {
-            let added = SIMD4(weight, weight * label, weight * label * label, count)
-            body {
-                let place = UnsafeMutableRawPointer($0)
-                let sum = place.loadUnaligned(as: SIMD4<Double>.self) + added
-                place.storeBytes(of: sum, as: SIMD4<Double>.self)
+        guard settings.impurity == .variance else {
+            for place in range {
+                let row = Int(rows[place])
+                let count = Double(counts[row])
+                let weight = count * weights[row]
+                let label = Int(labels[row])
+                body(row) {
+                    $0[label] += weight
+                    $0[last] += count
+                }
             }
-        } else {
-            let place = Int(label)
-            body { ($0[place], $0[last]) = ($0[place] + weight, $0[last] + count) }
+            return
         }
+
+        for place in range {
+            let row = Int(rows[place])
+            let count = Double(counts[row])
+            let weight = count * weights[row]
+            let label = labels[row]
+            let added = SIMD4(weight, weight * label, weight * label * label, count)
+            body(row) {
+                let target = UnsafeMutableRawPointer($0)
+                let sum = target.loadUnaligned(as: SIMD4<Double>.self) + added
+                target.storeBytes(of: sum, as: SIMD4<Double>.self)
+            }
+        }
+    }
+
+    private func addRows(_ range: Range<Int>, to sums: Sums) {
+        forEachRow(range) { _, add in add(sums) }
     }
 
     private func selectFeatures(_ range: Range<Int>, _ generator: inout SeededGenerator) -> [Int] {
@@ -223,7 +308,7 @@ final class TreeGrower {
                 if !drawn.insert(feature).inserted { drawn.insert(limit) }
             }
             places = Set(drawn.map { Int(data.places[$0]) }).subtracting([-1])
-        } else if data.set.team == nil,
+        } else if data.set.team == nil, data.columns == nil,
             range.count * (data.entries.count / labels.count + 1) < data.features.count
         {
             // Most features of a small sparse node are zero in all its rows.
@@ -238,20 +323,40 @@ final class TreeGrower {
         return places.sorted()
     }
 
+    /// Leaves the bins that hold zero empty.
     private func addHistogram(of draft: Draft, to histogram: Sums) {
+        guard let columns = data.columns else { return addEntries(of: draft, to: histogram) }
+
+        let width = width
+        var next = histogram
+        columns.withUnsafeBufferPointer { columns in
+            guard let first = columns.baseAddress else { return }
+            let targets = draft.places.map { place in
+                defer { next += data.features[place].bins.count * width }
+                return (bins: first + place * labels.count, sums: next)
+            }
+            targets.withUnsafeBufferPointer { targets in
+                forEachRow(draft.range) { row, add in
+                    for target in targets { add(target.sums + Int(target.bins[row]) &* width) }
+                }
+            }
+            for (place, target) in zip(draft.places, targets) {
+                let zero = data.features[place].zeroBin - data.features[place].bins.lowerBound
+                (target.sums + zero * width).update(repeating: 0, count: width)
+            }
+        }
+    }
+
+    private func addEntries(of draft: Draft, to histogram: Sums) {
         let bins = draft.places.lazy.flatMap { [data] in data.features[$0].bins }
         for (place, bin) in bins.enumerated() { offsets[bin] = Int32(place) }
         let width = width
         data.entries.withUnsafeBufferPointer { entries in
             offsets.withUnsafeBufferPointer { offsets in
-                for place in draft.range {
-                    let row = Int(rows[place])
-                    let own = data.starts[row]..<data.starts[row + 1]
-                    withAdder(ofRow: row) { add in
-                        for entry in own {
-                            let offset = Int(offsets[Int(entries[entry])])
-                            if offset >= 0 { add(histogram + offset &* width) }
-                        }
+                forEachRow(draft.range) { [starts = data.starts] row, add in
+                    for entry in starts[row]..<starts[row + 1] {
+                        let offset = Int(offsets[Int(entries[entry])])
+                        if offset >= 0 { add(histogram + offset &* width) }
                     }
                 }
             }
