@@ -6,31 +6,15 @@ internal import SparkWire
 
 /// The rows of a `GraphFrame`, with the distinct ids numbered in their order.
 struct NumberedGraph {
-    /// An encoded id. Equal ids have equal bytes.
-    private struct Key: Hashable {
-        let bytes: Bytes
-
-        /// NULL is the tag 0.
-        var isNull: Bool { bytes[0] == 0 }
-        var reader: ValueReader { ValueReader(bytes) }
-
-        static func == (left: Key, right: Key) -> Bool {
-            compareBytes(left.bytes, right.bytes) == 0
-        }
-
-        func hash(into hasher: inout Hasher) {
-            hasher.combine(bytes: UnsafeRawBufferPointer(bytes))
-        }
-    }
-
     /// The number of each row of the vertices; nil for a NULL id.
     private(set) var rowVertices: [UInt32?] = []
     private(set) var sources: [UInt32] = []
     private(set) var targets: [UInt32] = []
     let type: SQLType
-    private var keys: [Key] = []
+    /// The encoded ids. Equal ids have equal bytes.
+    private var keys: [Bytes] = []
     /// The numbers in the order of appearance, and what the sort has made of them.
-    private var numbers: [Key: UInt32] = [:]
+    private let numbers = KeyedTable<UInt32>()
     private var positions: [UInt32] = []
     /// Own the bytes of the keys.
     private let cursors: [StoredRows.Cursor]
@@ -46,15 +30,15 @@ struct NumberedGraph {
         let edgeRows = StoredRows.Cursor(edges)
         type = edges.types[0]
         cursors = [vertexRows, edgeRows]
-        func key(_ bytes: Bytes, in column: String) throws(SparkError) -> Key? {
-            guard Key(bytes: bytes).isNull else { return Key(bytes: bytes) }
+        func key(_ bytes: Bytes, in column: String) throws(SparkError) -> KeyBytes? {
+            // NULL is the tag 0.
+            guard bytes[0] == 0 else { return KeyBytes(bytes) }
             guard followsGraphX else { return nil }
             throw SparkError(
                 .illegalArgument,
                 "the graph's column \(column) has a NULL; remove such rows with "
                     + "dropna(subset=[\"\(column)\"])")
         }
-        numbers.reserveCapacity(vertices.count)
         while vertexRows.advance() {
             let number = try key(vertexRows.cells[idColumn], in: "id").map { add($0) }
             rowVertices.append(number)
@@ -65,8 +49,8 @@ struct NumberedGraph {
             if row & 0xFFFF == 0 { try check() }
             guard let from = try key(edgeRows.cells[0], in: "src"),
                 let to = try key(edgeRows.cells[1], in: "dst"),
-                let source = followsGraphX ? add(from) : numbers[from],
-                let target = followsGraphX ? add(to) : numbers[to]
+                let source = followsGraphX ? add(from) : numbers.find(from)?.pointee.value,
+                let target = followsGraphX ? add(to) : numbers.find(to)?.pointee.value
             else { continue }
             sources.append(source)
             targets.append(target)
@@ -76,10 +60,10 @@ struct NumberedGraph {
 
     var count: Int { keys.count }
 
-    private mutating func add(_ key: Key) -> UInt32 {
-        if let known = numbers[key] { return known }
-        numbers[key] = UInt32(keys.count)
-        keys.append(key)
+    private mutating func add(_ key: KeyBytes) -> UInt32 {
+        if let known = numbers.find(key) { return known.pointee.value }
+        numbers.restore(key, value: UInt32(keys.count))
+        keys.append(key.bytes)
         return UInt32(keys.count - 1)
     }
 
@@ -90,7 +74,7 @@ struct NumberedGraph {
             -> [Int]
         {
             let values = keys.map { key in
-                var reader = key.reader
+                var reader = ValueReader(key)
                 return read(&reader)
             }
             return keys.indices.sorted { precedes(values[$0], values[$1]) }
@@ -114,13 +98,13 @@ struct NumberedGraph {
     }
 
     /// The encoded id of a vertex.
-    func id(of vertex: Int) -> Bytes { keys[vertex].bytes }
+    func id(of vertex: Int) -> Bytes { keys[vertex] }
 
     func vertex(_ id: SQLValue) -> Int? {
         let writer = ValueWriter()
         writer.append(id)
         defer { withExtendedLifetime(writer) {} }
-        return numbers[Key(bytes: writer.bytes)].map { Int(positions[Int($0)]) }
+        return numbers.find(KeyBytes(writer.bytes)).map { Int(positions[Int($0.pointee.value)]) }
     }
 
     func snapshot() -> GraphSnapshot {
