@@ -19,8 +19,6 @@ final class ExpressionCompiler {
     let frame: EvaluationFrame
     /// By `from_json` call.
     var parsedJSON: [BoundExpression: ParsedJSONFields] = [:]
-    /// By ROW.
-    var fieldPositions: [BoundExpression: FieldPositions] = [:]
     /// Whether the expression that is being compiled is a part of an `invariant`.
     var isInInvariant = false
     private var spare: [SQLType: [Column]] = [:]

@@ -102,6 +102,9 @@ final class EvaluationFrame {
     let arena = Arena()
     /// Space in which a function builds the value of one row.
     let scratch = ValueWriter()
+    let partOffsets = PartOffsets()
+    /// For a lambda function: the frame of its call, and the first column that it has captured.
+    var enclosing: (frame: EvaluationFrame, firstCaptured: Int)?
     private(set) var input: [Column] = []
     /// Counts the calls of `begin`.
     private(set) var batchNumber = 0
@@ -134,6 +137,7 @@ final class EvaluationFrame {
         isOutOfMemory = false
         batchNumber = batchNumber + 1
         if !errors.isEmpty { errors.removeAll() }
+        partOffsets.removeAll()
         arena.reset()
     }
 

@@ -41,6 +41,7 @@ final class LambdaEvaluator {
         frame =
             outer.context.map { EvaluationFrame($0, zone: outer.zone) }
             ?? EvaluationFrame(outer.settings, zone: outer.zone)
+        frame.enclosing = (outer, variables.count)
         frame.share(among: [converted])
         body = ExpressionCompiler(frame).compile(converted).evaluate
         columns = (variables + captured).map { Column($0.type) }

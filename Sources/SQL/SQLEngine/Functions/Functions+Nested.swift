@@ -152,14 +152,10 @@ extension FunctionFactory {
         let keyStorage = operands[1].type.storage
         let key = frame.scratch
         guard case .map = operands[0].type else {
+            let offsets = frame.offsets(in: operands[0])
             return {
-                var reader = ValueReader($0.text(0))
-                var position = $0.integer(1)
-                while position > 1, !reader.isAtEnd {
-                    reader.skip()
-                    position -= 1
-                }
-                if position == 1 { $0.set(from: &reader, storage) }
+                var reader = offsets.reader(at: $0.count(1) - 1, of: $0.text(0))
+                $0.set(from: &reader, storage)
             }
         }
         let equal = operands[1].type.equality()

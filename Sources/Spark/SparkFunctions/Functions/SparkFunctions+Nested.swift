@@ -267,18 +267,15 @@ extension FunctionFactory {
     /// The third argument says whether a missing element is an error.
     fileprivate func element(countsFromOne: Bool) -> RowFunction {
         let storage = type.storage
+        let offsets = frame.offsets(in: operands[0])
         return { call in
-            var reader = ValueReader(call.text(0))
             var index = call.count(1)
             if countsFromOne {
                 guard index != 0 else { throw DataError.indexOfZero }
-                index += index > 0 ? -1 : call.values(0).count
+                index += index > 0 ? -1 : offsets.count(in: call.text(0))
             }
-            while index > 0, !reader.isAtEnd {
-                reader.skip()
-                index -= 1
-            }
-            if index == 0, !reader.isAtEnd { return call.set(from: &reader, storage) }
+            var reader = offsets.reader(at: index, of: call.text(0))
+            if !reader.isAtEnd { return call.set(from: &reader, storage) }
             guard call.integer(2) != 0 else { return }
             throw DataError.ansi(
                 countsFromOne ? "INVALID_ARRAY_INDEX_IN_ELEMENT_AT" : "INVALID_ARRAY_INDEX",
