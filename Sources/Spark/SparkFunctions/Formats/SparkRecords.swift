@@ -195,6 +195,10 @@ package final class SparkJSONInference {
     private let schema: SparkJSONSchema
     private let isCaseSensitive: Bool
     private var type = SQLType.row([])
+    /// The types of later records. A merge costs as much as `type` has fields, so they wait until
+    /// they have a good part of that number.
+    private var waiting: [SQLType] = []
+    private var fieldCounts = (merged: 0, waiting: 0)
     private var hasMalformed = false
     private var shortcut = InferenceShortcut()
 
@@ -217,11 +221,9 @@ package final class SparkJSONInference {
         if case .array(let element) = found { found = element }
         switch found {
         case .row(let fields)?:
-            let earlier = type
-            type = SparkJSONSchema.merged(type, .row(fields), isCaseSensitive: isCaseSensitive)
-            shortcut.note(hasChanged: type != earlier) {
-                schema.dependsOnSpelling ? nil : .jsonChecker(of: earlier)
-            }
+            waiting.append(.row(fields))
+            fieldCounts.waiting += Self.fieldCount(of: .row(fields))
+            if 4 * fieldCounts.waiting + 64 >= fieldCounts.merged { mergeWaiting() }
         case .null? where record.first == UInt8(ascii: "["): break
         default:
             hasMalformed = true
@@ -230,8 +232,30 @@ package final class SparkJSONInference {
         return true
     }
 
+    private static func fieldCount(of type: SQLType) -> Int {
+        type.children.reduce(1) { $0 + fieldCount(of: $1) }
+    }
+
+    /// Merges halves, so that no field takes part in many merges.
+    private func merged(_ types: ArraySlice<SQLType>) -> SQLType {
+        guard types.count > 1 else { return types.first ?? .null }
+        return SparkJSONSchema.merged(
+            merged(types.prefix(types.count / 2)), merged(types.dropFirst(types.count / 2)),
+            isCaseSensitive: isCaseSensitive)
+    }
+
+    private func mergeWaiting() {
+        let earlier = type
+        type = merged([type, merged(waiting[...])])
+        waiting.removeAll(keepingCapacity: true)
+        fieldCounts = (Self.fieldCount(of: type), 0)
+        shortcut.note(hasChanged: type != earlier) {
+            schema.dependsOnSpelling ? nil : .jsonChecker(of: earlier)
+        }
+    }
+
     package var fields: [SQLField] {
-        var type = type
+        var type = merged([type, merged(waiting[...])])
         if hasMalformed, !options.rejectsMalformed {
             let corrupt = SQLField(options.corruptRecordName, .string)
             type = SparkJSONSchema.merged(type, .row([corrupt]), isCaseSensitive: isCaseSensitive)
