@@ -45,16 +45,18 @@ struct AccumulatorInput {
 final class ValueFeeder {
     /// Holds the current value in row 0.
     let column: Column
-    private let selection = SelectionBuffer()
+    private let selection = UnsafeMutablePointer<Int>.allocate(capacity: 1)
     private let details = UnsafeMutablePointer<RowDetails>.allocate(capacity: 1)
     private let target = UnsafeMutablePointer<Cell>.allocate(capacity: 1)
 
     init(_ type: SQLType) {
-        column = Column(type)
-        selection.append(0)
+        // Each call has a feeder in each lane, so a wide plan has thousands.
+        column = Column(type, capacity: 1)
+        selection.initialize(to: 0)
     }
 
     deinit {
+        selection.deallocate()
         details.deallocate()
         target.deallocate()
     }
@@ -70,7 +72,8 @@ final class ValueFeeder {
         target.initialize(to: cell)
         accumulator.add(
             AccumulatorInput(
-                values: column, rows: selection.rows, details: details, groups: target, offset: 0))
+                values: column, rows: Selection(start: selection, count: 1), details: details,
+                groups: target, offset: 0))
     }
 }
 

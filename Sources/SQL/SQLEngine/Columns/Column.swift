@@ -15,14 +15,14 @@ package final class Column {
     package let arena: Arena
     private let values: UnsafeMutableRawPointer
 
-    package init(_ type: SQLType, arena: Arena = Arena()) {
+    package init(_ type: SQLType, arena: Arena = Arena(), capacity: Int = Batch.capacity) {
         self.type = type
         storage = type.storage
         self.arena = arena
         hasReals = type.hasReals
-        nulls = .allocate(capacity: Batch.capacity)
-        nulls.initialize(repeating: true, count: Batch.capacity)
-        let size = Batch.capacity * (storage == .integer || storage == .real ? 8 : 16)
+        nulls = .allocate(capacity: capacity)
+        nulls.initialize(repeating: true, count: capacity)
+        let size = capacity * (storage == .integer || storage == .real ? 8 : 16)
         values = .allocate(byteCount: size, alignment: 16)
         values.initializeMemory(as: UInt8.self, repeating: 0, count: size)
     }
