@@ -171,8 +171,9 @@ final class PickleCaller {
             isSuspended = true
         }
         var response = try slot.worker.process.receive()
-        let time = response.suffix(8).reversed().reduce(0) { $0 << 8 | UInt64($1) }
-        response.removeLast(min(8, response.count))
+        let timeBytes = key.function.pickled?.evaluation == .seriesIterator ? 0 : 8
+        let time = response.suffix(timeBytes).reversed().reduce(0) { $0 << 8 | UInt64($1) }
+        response.removeLast(min(timeBytes, response.count - 1))
         let count = try response.withUnsafeBufferPointer { bytes throws(PythonFailure) in
             var reader = ResponseReader(bytes)
             _ = try reader.take(1)

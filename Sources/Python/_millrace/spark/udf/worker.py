@@ -20,7 +20,7 @@
               I                                                       a streamed call needs its next rows
 
 A slow function responds to C and G with the results of only the first items. The server sends the others again, and can
-divide them among processes. For that, R and X end with the seconds of the request, as a double.
+divide them among processes. For that, R and X end with the seconds of the request as a double, except those of an iterator.
 
 The lists in L, and the numbers and states in G, are nested values. A group is its size, its timeout and its state. Size 0
 means that it has timed out; it then has one row, with its key.
@@ -270,6 +270,7 @@ def load(spec: Spec) -> Any:
 
 def main(arguments: list[str]) -> None:
     functions: dict[int, Any] = {}
+    iterators: set[int] = set()
 
     def respond(reader: Reader) -> Any:
         operation, number = reader.take(1), reader.number()
@@ -283,7 +284,8 @@ def main(arguments: list[str]) -> None:
                 if operation == b"M":
                     return functions[number].stream(reader)
                 stopwatch.restart()
-                return functions[number].run(reader) + struct.pack("<d", stopwatch.seconds())
+                response = functions[number].run(reader)
+                return response if number in iterators else response + struct.pack("<d", stopwatch.seconds())
             except MemoryError as error:
                 traceback.clear_frames(error.__traceback__)
                 return b"M" + describe(error).encode(errors="replace")
@@ -291,7 +293,10 @@ def main(arguments: list[str]) -> None:
             if hasattr(functions[unused], "abandon"):
                 functions[unused].abandon()
             del functions[unused]
-        functions[number] = load(Spec(reader))
+            iterators.discard(unused)
+        functions[number] = load(spec := Spec(reader))
+        if spec.evaluation == SERIES_ITERATOR:
+            iterators.add(number)
         return b"S"
 
     sys.meta_path.insert(0, AddedModules())
