@@ -27,6 +27,11 @@ def run(*arguments: str | Path) -> str:
 
 def tree_cpu(root: int) -> float:
     """Return the CPU seconds of a process and its descendants, including those that have exited."""
+    return sum(cpu_by_process(root).values())
+
+
+def cpu_by_process(root: int) -> dict[int, float]:
+    """A process has also the CPU seconds of the children that it has waited for."""
     ticks: dict[int, int] = {}
     children: dict[int, list[int]] = {}
     for path in Path("/proc").glob("[0-9]*/stat"):
@@ -40,7 +45,7 @@ def tree_cpu(root: int) -> float:
     tree = [root]
     for pid in tree:
         tree += children.get(pid, [])
-    return sum(ticks[pid] for pid in tree) / os.sysconf("SC_CLK_TCK")
+    return {pid: ticks[pid] / os.sysconf("SC_CLK_TCK") for pid in tree}
 
 
 @dataclass(frozen=True)

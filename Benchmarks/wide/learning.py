@@ -95,7 +95,7 @@ def graph(run: Run) -> GraphFrame:
     return GraphFrame(run.parquet("vertices"), run.parquet("edges"))
 
 
-@workload("""SELECT count(*) FROM edges ab JOIN edges bc ON ab.dst = bc.src
+@workload("""SELECT count(DISTINCT (ab.src, ab.dst, bc.dst)) FROM edges ab JOIN edges bc ON ab.dst = bc.src
     WHERE ab.src % 100 = 0 AND NOT EXISTS (FROM edges ac WHERE ac.src = ab.src AND ac.dst = bc.dst)""")
 def motif(run: Run) -> None:
     """Spark's package has no GraphFrames, so it runs the joins of the edges, without those of the vertices."""
@@ -104,7 +104,7 @@ def motif(run: Run) -> None:
     else:
         edges = run.parquet("edges")
         pairs = edges.toDF("a", "b").join(edges.toDF("b", "c"), "b")
-        paths = pairs.join(edges.toDF("a", "c"), ["a", "c"], "anti").where("a % 100 = 0")
+        paths = pairs.join(edges.toDF("a", "c"), ["a", "c"], "anti").where("a % 100 = 0").distinct()
     run.save([(paths.count(),)])
 
 

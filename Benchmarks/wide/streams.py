@@ -144,7 +144,7 @@ def running_percentile(run: Run) -> None:
 @workload(is_untuned=True)
 def session_windows(run: Run) -> None:
     sessions = run.topic_stream().withWatermark("ts", "1 minute").groupBy("user_id", F.session_window("ts", "5 minutes")).count()
-    run.write(sessions.where(f"session_window.end < {LAST_WINDOW}").select("user_id", "session_window.start", "count"))
+    run.write(sessions.select("user_id", "session_window.start", "count"))
 
 
 @workload("SELECT id, category FROM events LEFT JOIN products USING (product)", is_untuned=True)

@@ -8,7 +8,7 @@ from confluent_kafka import Producer
 
 from Benchmarks.common.peers import Peer
 from Benchmarks.common.pool_jobs import run_job
-from Benchmarks.common.processes import BENCHMARKS, Node, run, tree_cpu
+from Benchmarks.common.processes import BENCHMARKS, Node, cpu_by_process, run, tree_cpu
 from Benchmarks.everyday.data import literal
 from Benchmarks.sql.sql_runs import children_cpu
 from Benchmarks.wide import data
@@ -99,7 +99,13 @@ class Systems:
         if name not in self.running:
             self.running[name] = self.stack.enter_context(self.start(name))
             self.running[name].expect("ready")
-        return self.running[name].run(source.directory, target)[0]
+        if name != "Spark":
+            return self.running[name].run(source.directory, target)[0]
+
+        # Nobody waits for Spark's Python workers, so one that exits takes the time of earlier workloads out of the sum.
+        before = cpu_by_process(self.running[name].process.pid)
+        self.running[name].run(source.directory, target)
+        return sum(cpu - before.get(pid, 0) for pid, cpu in cpu_by_process(self.running[name].process.pid).items())
 
     def run_script(self, name: str, workload: Workload, source: Input, target: Path) -> float:
         (path := target / "query.sql").write_text(script(source, workload.script or "", result_topic(target)), encoding="utf-8")
