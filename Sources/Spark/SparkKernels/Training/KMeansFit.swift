@@ -2,8 +2,8 @@ internal import Glibc
 internal import MillraceBase
 internal import MillraceKernels
 
-/// Lloyd's algorithm from the centers of greedy k-means++. For a large input, those are chosen among
-/// the candidates of k-means||, which needs only a few passes.
+/// Lloyd's algorithm from the centers of greedy k-means++. For a large input, those are chosen
+/// among the candidates of k-means||, which needs only a few passes.
 package struct KMeansFit {
     package private(set) var centers: Centers
     /// The weighted sum of the distances in the last iteration.
