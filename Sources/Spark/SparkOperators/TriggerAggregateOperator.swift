@@ -80,11 +80,25 @@ final class TriggerAggregateOperator {
             if early != nil { storeRest?() }
             return finish()
         }
+        context.lane.triggers.migrations.append { [self] in
+            values.summarizeCountedValues(suffixBytes: 0, add: addToStoredGroup)
+        }
         guard keyColumns.isEmpty else { return }
         // A global aggregation updates its row in every trigger.
         context.lane.triggers.starters.append { [self] in
             if store.count > 0 { _ = table.group(for: .empty) { load(.empty, into: $0) } }
         }
+    }
+
+    private func addToStoredGroup(_ prefix: Bytes, _ partial: Bytes) {
+        var parts = StoreKeyReader(prefix)
+        let key = parts.key()
+        let group = table.makeGroup()
+        guard load(key, into: group) > 0 else { return }
+
+        table.merge(partial, into: group)
+        table.write(group, to: entry.reset())
+        store.replace(key, with: entry.bytes)
     }
 
     private func merge(_ hashed: KeyBytes, _ partial: Bytes) {

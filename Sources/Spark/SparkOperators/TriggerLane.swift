@@ -180,6 +180,8 @@ final class TriggerLane {
     var importers: [String: (ImportedEntry) -> Void] = [:]
     /// Each is called at the start of every trigger.
     var starters: [() -> Void] = []
+    /// Each is called once, before the starters of the first trigger.
+    var migrations: [() -> Void] = []
     /// The static sides of joins, by node. All lanes use those of the first.
     var tables: [Int: JoinTable] = [:]
     /// Whether this is the first lane of its process, which builds `tables`.
@@ -218,10 +220,14 @@ extension [QueryLane] {
             triggers.times = times
             triggers.tables = self[0].triggers.tables
             for state in triggers.states.values { state.begin(times) }
+            for migrate in exchange(&triggers.migrations, with: []) { migrate() }
             for start in triggers.starters { start() }
             for table in triggers.tables.values where !table.isShared { table.share() }
         }
     }
+
+    /// Builds the tables of a batch query's small sides.
+    package func buildTables() { if let times = first?.triggers.times { beginTrigger(times) } }
 
     /// Lets the combiners aggregate the input of several rounds, until `releasePartials`.
     package func keepPartials() { for lane in self { lane.triggers.mayKeepPartials = true } }

@@ -99,7 +99,8 @@ extension Analysis {
             return ExpressionSyntax.call("ifnull", [value, .text("null")])
         }
         let counts = try distinctValues(of: labels[1], in: input).map { label in
-            ExpressionSyntax.call("count_if", [.call("=", [labels[1], label.syntax])])
+            try ExpressionSyntax.call("count", [.number(1)])
+                .aggregating(where: .call("<=>", [labels[1], label.syntax]), [:])
                 .named((label.value.stringValue ?? "").filter { $0 != "`" })
         }
         var syntax = SelectSyntax([labels[0].named(names.joined(separator: "_"))] + counts)
@@ -112,7 +113,7 @@ extension Analysis {
 
     // MARK: Statistics
 
-    /// `approxQuantile`, as one array with an array for each column. The result is exact.
+    /// `approxQuantile`, as one array with an array for each column.
     func quantiles(_ body: ProtoMessage<Proto.StatApproxQuantile>, _ input: Frame) throws -> Frame {
         let packed = Array(body.repeatedBytes(.probabilities).joined())
         let fractions = stride(from: 0, to: packed.count - 7, by: 8).map { start in
@@ -120,11 +121,14 @@ extension Analysis {
             return ExpressionSyntax.literal(.real(Double(bitPattern: bits)), .double)
         }
         let none = ExpressionSyntax.literal(.list([]), .array(.double))
+        let accuracy = (1 / max(body.double(.relativeError) ?? 0, 0)).rounded(.up)
+        let limited = ExpressionSyntax.number(
+            accuracy < 2e9 ? Int(max(accuracy, 1)) : Int(Int32.max))
         let columns = try body.strings(.cols).map { name in
             let number = ExpressionSyntax.call(
                 "nanvl", [try numeric(name, in: input), .literal(.null, .double)])
             let found = ExpressionSyntax.call(
-                "percentile_approx", [number, .call("array", fractions)])
+                "percentile_approx", [number, .call("array", fractions), limited])
             return fractions.isEmpty ? none : .call("coalesce", [found, none])
         }
         var syntax = SelectSyntax([.call("array", columns).named("approx_quantile")])
@@ -186,7 +190,9 @@ extension Analysis {
     private func statistics(_ names: [String], of input: Frame) throws -> Frame {
         let columns = input.visible.filter { input.type($0).isNumeric || input.type($0) == .string }
         let cells = try names.flatMap { name in
-            try columns.map { try Self.statistic(name, of: $0, in: input).cast(to: .string) }
+            try columns.map {
+                try Self.statistic(name, among: names, of: $0, in: input).cast(to: .string)
+            }
         }
         var syntax = SelectSyntax(cells + [.call("count", [.number(1)])])
         syntax.groups = [.expressions([])]
@@ -205,7 +211,7 @@ extension Analysis {
     }
 
     private static func statistic(
-        _ name: String, of column: Int, in input: Frame
+        _ name: String, among names: [String], of column: Int, in input: Frame
     ) throws -> ExpressionSyntax {
         let value = input.reference(column)
         let number = input.type(column) == .string ? value.cast(to: .double, orNull: true) : value
@@ -218,16 +224,24 @@ extension Analysis {
             call.isDistinct = true
             return ExpressionSyntax(.call(call))
         default:
-            guard name.hasSuffix("%"), let percent = Double(name.dropLast()),
-                (0...100).contains(percent)
-            else {
+            let fractions = names.compactMap(fraction)
+            guard let position = fraction(name).flatMap(fractions.firstIndex) else {
                 throw SparkError(
                     .illegalArgument,
                     "'\(name)' is not a statistic; use count, count_distinct, mean, stddev, min, "
                         + "max or a percentile such as 75%")
             }
-            return .call("percentile_approx", [number, .literal(.real(percent / 100), .double)])
+            // All percentiles of a column share one call.
+            let all = ExpressionSyntax.call("array", fractions.map { .literal(.real($0), .double) })
+            return .call("get", [.call("percentile_approx", [number, all]), .number(position)])
         }
+    }
+
+    private static func fraction(_ name: String) -> Double? {
+        guard name.hasSuffix("%"), let percent = Double(name.dropLast()),
+            (0...100).contains(percent)
+        else { return nil }
+        return percent / 100
     }
 }
 

@@ -223,7 +223,7 @@ package final class ValueWriter {
 
     // MARK: Sort keys
 
-    private static func canonicalBits(_ real: Double) -> UInt64 {
+    static func canonicalBits(_ real: Double) -> UInt64 {
         (real.isNaN ? Double.nan : real == 0 ? 0 : real).bitPattern
     }
 

@@ -82,7 +82,12 @@ package struct OperatorText {
     }
 
     func text(_ call: AggregateCall) -> String {
-        let arguments = call.arguments.map(column) + call.constants.map { PlanText.text($0, .null) }
+        // The state of Spark's approximate percentiles is valid for every accuracy.
+        let hasAccuracy =
+            call.function.dialects == [.spark] && call.name.contains("PERCENTILE")
+            && call.name.contains("APPROX")
+        let constants = call.constants.dropLast(hasAccuracy ? 1 : 0)
+        let arguments = call.arguments.map(column) + constants.map { PlanText.text($0, .null) }
         let listed = arguments.isEmpty && call.function == .count ? ["*"] : arguments
         var text = (call.isDistinct ? "DISTINCT " : "") + listed.joined(separator: ", ")
         if call.keepsNulls != call.function.acceptsNull {

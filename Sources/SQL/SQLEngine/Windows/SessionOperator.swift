@@ -78,6 +78,16 @@ final class SessionOperator {
             add(groups.encode(summaries), key: entry.key, span: WindowSpan(first: start, last: end))
         }
 
+        context.lane.triggers.migrations.append { [self] in
+            values.summarizeCountedValues(suffixBytes: 8) { prefix, partial in
+                var parts = StoreKeyReader(prefix)
+                let key = parts.key()
+                let start = parts.number()
+                add(partial, key: key, span: WindowSpan(first: start, last: start))
+            }
+            changed?.clear()
+        }
+
         trigger.stores = [sessions]
         if context.query.settings.outputMode == .update {
             changed = context.wiring.scratchStore()

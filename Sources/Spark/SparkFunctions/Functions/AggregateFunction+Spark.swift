@@ -162,7 +162,7 @@ extension AggregateFunction {
                 let constants = [separator == .null ? .string("") : separator]
                 return ([try call.operand(0, as: type)], constants, type)
             },
-            spark(["PERCENTILE_APPROX", "APPROX_PERCENTILE"], selecting, nearestRank),
+            spark(["PERCENTILE_APPROX", "APPROX_PERCENTILE"], summarizing, nearestRank),
             spark(["MODE"], selecting) { call throws(ScriptError) in
                 _ = try call.converted([call.operands.first?.type ?? .null, .boolean], optional: 1)
                 return ([call.operands[0]], [], call.operands[0].type)
@@ -173,14 +173,23 @@ extension AggregateFunction {
         CountedChoiceAccumulator(call, type, arena: arena)
     }
 
-    /// The result is exact, which satisfies every accuracy.
+    private static let summarizing = Method.approximate(
+        { call, type, arena in
+            if case .decimal(let precision, _) = type, precision > 18 {
+                return RankAccumulator<UInt128>(call, type, arena: arena)
+            }
+            return RankAccumulator<UInt64>(call, type, arena: arena)
+        }, exact: selecting)
+
+    /// The last constant is the accuracy, which is never lower than Spark's default.
     private static func nearestRank(_ call: FunctionCall) throws(ScriptError) -> Signature {
         try call.expect(2...3)
         let first = call.operands[0]
         let value = first.type.isTemporal || first.type.isInterval ? first : try call.number(0)
         let fractions = try AggregateRules.percentile(call.sparkName, [.int(0), call.operands[1]])
         let type = fractions.type.isNested ? .array(value.type) : value.type
-        return ([value], fractions.constants, type)
+        let given = call.operands.count == 3 ? call.constant(2)?.integerValue : nil
+        return ([value], fractions.constants + [.integer(max(given ?? 0, 10_000))], type)
     }
 
     private static let windows: [AggregateFunction] = Array(
