@@ -40,6 +40,10 @@ extension QueryBuilder {
                 _ = StaticJoinOperator(context, relation, join, inputs: sides)
             }
             return RowStream(node: node, fields: relation.fields)
+        case .keyFilter(let filter):
+            return addStep("keyFilter", input: inputs[0], fields: relation.fields) {
+                KeyFilterOperator($0, filter).receive
+            }
         case .streamJoin(let join, let watermarks):
             return addStreamJoin(relation, inputs, join, watermarks)
         }

@@ -26,12 +26,15 @@ package enum SparkOperator: Hashable, Sendable {
     /// Sorts the rows of each trigger.
     case sort([SortKey], limit: Int64?)
     case staticJoin(JoinSpec)
+    case keyFilter(KeyFilter)
     case streamJoin(JoinSpec, JoinWatermarks)
 
     /// The ordinary operator that has the same columns, if there is one.
     var base: Relation.Kind? {
         switch self {
-        case .watermark, .deduplicate, .python, .observe, .partitioning, .shares, .staticRows: nil
+        case .watermark, .deduplicate, .python, .observe, .partitioning, .shares, .staticRows,
+            .keyFilter:
+            nil
         case .aggregate(let keys, let calls, _), .sessions(let keys, let calls, _, _):
             .aggregate(keys: keys, calls: calls)
         case .sort(let order, let limit): .sort(order, limit: limit, offset: 0)
@@ -106,6 +109,7 @@ package struct JoinWatermarks: Hashable, Sendable {
 
 /// Rows that never change, and that any thread can read.
 package protocol FixedRows: Sendable {
+    var count: Int { get }
     func forEachBatch(_ body: (Batch) -> Void)
 }
 
@@ -115,8 +119,22 @@ package final class StaticInput: Hashable, Sendable {
     package let relation: Relation
     private let current = Mutex<(any FixedRows)?>(nil)
     private let changes = Atomic(0)
+    private let keySets = Mutex<[Int: KeySet]>([:])
 
     package init(_ relation: Relation) { self.relation = relation }
+
+    /// For the small side of a join in a batch query, whose rows are set once.
+    package convenience init(fields: [SQLField]) {
+        self.init(Relation(.values([]), fields: fields))
+    }
+
+    /// The values of a column of such a side. The first call of a process collects them.
+    package func keys(in column: Int) -> KeySet? {
+        keySets.withLock { sets in
+            if sets[column] == nil { sets[column] = rows.map { KeySet($0, column: column) } }
+            return sets[column]
+        }
+    }
 
     /// Changes when the rows do.
     var generation: Int { changes.load(ordering: .relaxed) }
@@ -141,6 +159,20 @@ package final class StaticInput: Hashable, Sendable {
     package static func == (left: StaticInput, right: StaticInput) -> Bool { left === right }
 
     package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
+}
+
+extension PlanGraph {
+    /// The small sides of a planned batch query, in the same order in each process.
+    package var staticInputs: [StaticInput] {
+        var seen = Set<StaticInput>()
+        return relations.compactMap { relation -> StaticInput? in
+            switch relation.kind {
+            case .spark(.staticRows(let input)): input
+            case .spark(.keyFilter(let filter)): filter.source
+            default: nil
+            }
+        }.filter { seen.insert($0).inserted }
+    }
 }
 
 extension Relation {
@@ -236,6 +268,7 @@ extension OperatorText {
         case .sessions: return "Session" + base
         case .aggregate, .sort: return base
         case .staticJoin: return "Static" + base
+        case .keyFilter(let filter): return "KeyFilter \(column(filter.column))"
         case .streamJoin: return "Stream" + base
         }
     }

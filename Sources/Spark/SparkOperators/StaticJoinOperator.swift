@@ -1,11 +1,12 @@
 internal import MillraceStreams
 
-/// Joins a stream with static rows, without a shuffle and without state in the changelog. The first
-/// lane of each process builds the table between triggers, and all its lanes read it.
+/// Joins a stream, or the large side of a batch query, with static rows. It has no shuffle and no
+/// state in the changelog. The first lane of each process builds the table between triggers, and
+/// all its lanes read it.
 final class StaticJoinOperator {
     private let context: OperatorContext
     private let join: JoinSpec
-    /// The side of the stream.
+    /// The side that is not static.
     private let side: JoinSide
     private let output: JoinProbe
     private let key = ValueWriter()
@@ -17,7 +18,11 @@ final class StaticJoinOperator {
         self.context = context
         self.join = join
         output = JoinProbe(context, relation, join, stopsAtFirstMatch: true)
-        side = relation.inputs[0].isStreaming ? .left : .right
+        if case .spark(.staticRows) = relation.inputs[1].kind {
+            side = .left
+        } else {
+            side = relation.inputs[0].isStreaming ? .left : .right
+        }
 
         let table = JoinTable(context.wiring, order: .newestFirst)
         let triggers = context.lane.triggers
@@ -25,9 +30,12 @@ final class StaticJoinOperator {
         triggers.tables[context.node] = table
         context.listen(to: inputs[Int(side.rawValue)], probe)
         context.listen(to: inputs[Int(side.other.rawValue)]) { [self] batch in
-            forEachRow(of: batch, side: side.other, for: table) { row, key in
-                guard !nulls.exclude(row.key) else { return }
-                table.add(row.values, weight: row.details.weight, key: key)
+            withKeys(of: batch, side: side.other, for: table) { keys in
+                for (row, key) in zip(batch.rows, keys) where !nulls.exclude(key.bytes) {
+                    value.reset()
+                    if !join.testsExistence { value.append(batch.columns, at: row) }
+                    table.add(value.bytes, weight: batch.details[row].weight, key: key)
+                }
             }
         }
         triggers.starters.append { [self] in spilled = nil }
@@ -50,25 +58,26 @@ final class StaticJoinOperator {
         return relation.inputs.first.flatMap(Self.input(of:))
     }
 
-    /// Encodes each row for `body`, which looks up its key in `table`.
-    private func forEachRow(
+    /// Encodes the key of each row for `body`, which looks them up in `table`.
+    private func withKeys(
         of batch: Batch, side: JoinSide, for table: JoinTable,
-        _ body: (JoinQueue.Row, KeyBytes) -> Void
+        _ body: (UnsafeBufferPointer<KeyBytes>) -> Void
     ) {
         let keyColumns = join.keys.map { batch.columns[side == .left ? $0.left : $0.right] }
-        key.reset()
+        let only = keyColumns.count == 1 ? keyColumns[0] : nil
+        let key = key.reset()
         let ends = batch.rows.map { row in
-            key.append(keys: keyColumns, at: row)
+            if let only {
+                key.append(key: only, at: row)
+            } else {
+                key.append(keys: keyColumns, at: row)
+            }
             return key.count
         }
 
         key.withHashedKeys(count: ends.count, end: { ends[$0] }) { keys in
             table.prefetch(keys)
-            for (row, key) in zip(batch.rows, keys) {
-                value.reset()
-                value.append(batch.columns, at: row)
-                body(.init(key: key.bytes, values: value.bytes, details: batch.details[row]), key)
-            }
+            body(keys)
         }
     }
 
@@ -77,9 +86,8 @@ final class StaticJoinOperator {
 
         let view = spilled ?? table.spilled.sharingSpilledEntries(with: context.wiring.memory)
         spilled = view
-        forEachRow(of: batch, side: side, for: table) { row, key in
-            output.join(row, key: key, side: side, with: table, view: view)
+        withKeys(of: batch, side: side, for: table) {
+            output.join(batch, keys: $0, side: side, with: table, view: view)
         }
-        output.flush()
     }
 }

@@ -38,6 +38,21 @@ struct RowGroupFilter {
         return summaries.isEmpty || mayHold(filter)
     }
 
+    /// The range of each column that has integer storage, in some of the row groups.
+    static func integerBounds(_ binder: ParquetBinder) -> [Int: ClosedRange<Int64>] {
+        let all = binder.file.rowGroups.indices
+        let groups = Array(stride(from: 0, to: all.count, by: all.count / 8 + 1)) + all.suffix(1)
+        let columns = binder.table.columns
+        var result: [Int: ClosedRange<Int64>] = [:]
+        for index in columns.indices.filter({ columns[$0].type.storage == .integer }).prefix(64) {
+            guard let source = source(at: [index], binder) else { continue }
+            let values = groups.compactMap { binder.file.statistics(of: source.field, inGroup: $0) }
+                .flatMap { [$0.minimum, $0.maximum] }.compactMap { value($0, source)?.integerValue }
+            if let low = values.min(), let high = values.max() { result[index] = low...high }
+        }
+        return result
+    }
+
     private static func source(at path: [Int], _ binder: ParquetBinder) -> Source? {
         var type = SQLType.row(binder.table.columns)
         var field: ParquetField?
@@ -104,6 +119,15 @@ struct RowGroupFilter {
 }
 
 extension ParquetFileReader {
+    /// Estimates the lowest and the highest value of columns, by their index in `fields`.
+    package static func integerBounds(
+        of file: ParquetFile, fields: [SQLField], isCaseSensitive: Bool
+    ) throws -> [Int: ClosedRange<Int64>] {
+        let table = TableDefinition(name: Identifier("file"), columns: fields)
+        return RowGroupFilter.integerBounds(
+            try binder(file, table, isCaseSensitive: isCaseSensitive) { _ in })
+    }
+
     /// The row groups in which a row can satisfy all filters.
     /// - Parameter partitionColumns: The indices of the `fields` that are not read from the file.
     package static func groups(

@@ -195,7 +195,7 @@ final class HashJoinOperator {
 
 extension Relation {
     /// Whether a query that defers its results computes this join with a `HashJoinOperator`.
-    var isHashJoin: Bool {
+    package var isHashJoin: Bool {
         guard case .join(let join) = kind, join.timing == .unlimited else { return false }
 
         var open = inputs
@@ -206,7 +206,8 @@ extension Relation {
             // These wait for the end of the input.
             case .aggregate, .rank: break
             // These retract rows only if an input does.
-            case .project, .filter, .tableFunction, .union, .over, .spark(.observe):
+            case .project, .filter, .tableFunction, .union, .over, .spark(.observe),
+                .spark(.keyFilter):
                 open += next.inputs
             case .join(let inner) where inner.timing == .unlimited: open += next.inputs
             default: return false

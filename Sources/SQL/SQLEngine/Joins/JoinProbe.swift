@@ -24,6 +24,10 @@ final class JoinProbe {
     private let marks = Column(.boolean)
     /// For each of `rows`, the number of the table's entry.
     private let partners = UnsafeMutablePointer<Int>.allocate(capacity: Batch.capacity)
+    /// The batch that is being joined, and its row for each of `rows`. `flush` takes their values.
+    private var source: (columns: [Column], side: JoinSide)?
+    private let sourceRows = UnsafeMutablePointer<Int>.allocate(capacity: Batch.capacity)
+    private var sourceRow = 0
     private let selected = SelectionBuffer()
     private let prefix = ValueWriter()
     /// Whether a tested pair has matched since the last row without a partner.
@@ -54,7 +58,25 @@ final class JoinProbe {
         resultColumns = emitsPairs ? rows.columns : leftColumns + (kind == .mark ? [marks] : [])
     }
 
-    deinit { partners.deallocate() }
+    deinit {
+        partners.deallocate()
+        sourceRows.deallocate()
+    }
+
+    /// Joins rows without encoding them, and emits all their results.
+    func join(
+        _ batch: Batch, keys: UnsafeBufferPointer<KeyBytes>, side: JoinSide, with table: JoinTable,
+        view: StateStore
+    ) {
+        source = (batch.columns, side)
+        for (index, key) in zip(batch.rows, keys) {
+            sourceRow = index
+            let row = JoinQueue.Row(key: key.bytes, values: .empty, details: batch.details[index])
+            join(row, key: key, side: side, with: table, view: view)
+        }
+        flush()
+        source = nil
+    }
 
     /// - Parameter view: as in `JoinTable.forEach`.
     /// - Returns: whether the row has a match. With a condition, that may not be known yet.
@@ -106,10 +128,13 @@ final class JoinProbe {
         if rows.isFull { flush() }
 
         let index = rows.addRow(row.details)
-        var left = ValueReader(side == .left ? row.values : partner)
-        var right = ValueReader(side == .left ? partner : row.values)
-        left.read(into: leftColumns, at: index)
-        right.read(into: rightColumns, at: index)
+        var other = ValueReader(partner)
+        other.read(into: side == .left ? rightColumns : leftColumns, at: index)
+        if source == nil {
+            var own = ValueReader(row.values)
+            own.read(into: side == .left ? leftColumns : rightColumns, at: index)
+        }
+        sourceRows[index] = sourceRow
         partners[index] = number
         context.wiring.spend(row.values.count + partner.count)
         return index
@@ -117,6 +142,15 @@ final class JoinProbe {
 
     func flush() {
         guard rows.count > 0 else { return }
+
+        if let source {
+            let taken = Selection(start: sourceRows, count: rows.count)
+            for (column, values) in zip(
+                source.side == .left ? leftColumns : rightColumns, source.columns)
+            {
+                column.set(from: values, rows: taken)
+            }
+        }
 
         var batch = rows.batch
         if let condition {

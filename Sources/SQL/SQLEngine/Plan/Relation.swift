@@ -196,7 +196,7 @@ package struct QueryPlan: Sendable {
     package var outputs: [Output]
     package var settings: QuerySettings
     package var warnings: [String] = []
-    /// The batch queries that a Spark streaming query joins.
+    /// The batch queries that a Spark streaming query joins, or the small sides of a batch query.
     package var staticInputs: [StaticInput] = []
 
     package init(_ outputs: [Output], settings: QuerySettings) {

@@ -28,6 +28,15 @@ package struct PlanGraph {
     /// Whether the relation has more than one reader.
     package func isShared(_ relation: Relation) -> Bool { readerCounts[relation, default: 0] > 1 }
 
+    /// Whether one reader needs everything that a relation reads, and no other reader needs any of
+    /// it. The relation may be a copy of one of the plan, with further operators.
+    package func hasOnlyReader(of relation: Relation) -> Bool {
+        let part = PlanGraph([relation])
+        return part.relations.allSatisfy {
+            !isShared($0) || readerCounts[$0] == part.readerCounts[$0]
+        }
+    }
+
     /// Replaces each relation, inputs first, and returns the replacements of the roots.
     /// - Parameter replace: Gets a relation and the replacements of its inputs.
     package func rewritten<Failure>(

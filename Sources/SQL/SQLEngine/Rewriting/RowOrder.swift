@@ -53,6 +53,15 @@ package struct RowOrder {
     }
 }
 
+extension PlanGraph {
+    /// Whether row numbers or seeded values depend on the order in which a join emits its rows.
+    package var numbersJoinedRows: Bool {
+        RowOrder(roots, need: .groups).serial.contains {
+            if case .join = $0.kind { true } else { false }
+        }
+    }
+}
+
 extension Relation {
     fileprivate var isSort: Bool {
         if case .sort(let order, _, _) = kind { !order.isEmpty } else { false }
@@ -62,7 +71,8 @@ extension Relation {
     fileprivate func keepsOrder(ofInputs ordered: Set<Relation>) -> Bool {
         switch kind {
         case .sort(let order, _, _) where !order.isEmpty: true
-        case .join, .rank, .over, .match, .windowAggregate, .spark(.sessions): false
+        case .join, .rank, .over, .match, .windowAggregate, .spark(.sessions), .spark(.staticJoin):
+            false
         default: inputs.allSatisfy(ordered.contains)
         }
     }
@@ -82,7 +92,7 @@ extension Relation {
             // Updating input is shuffled for a nondeterministic expression.
             return countsRows ? (true, .oneLane) : (need > .none && isOrdered || need >= .all, need)
         case .union, .watermark, .processingTime, .currentWatermark, .assignWindows,
-            .spark(.watermark), .spark(.observe):
+            .spark(.watermark), .spark(.observe), .spark(.keyFilter):
             return (false, need)
         case .sort(let order, _, _):
             return (true, order.isEmpty ? max(min(need, .all), .groups) : .none)
@@ -95,7 +105,7 @@ extension Relation {
         case .spark(.shares): return (true, max(min(need, .all), .groups))
         case .spark(.python(let call)) where call.keyCount == 0: return (true, .all)
         case .join(let join) where join.timing == .lookup: return (false, need)
-        case .join:
+        case .join, .spark(.staticJoin):
             // If both sides come from one scan, the size of a round decides how they alternate.
             return need >= .all ? (true, sharesInput ? .oneLane : .all) : (false, .none)
         // The order of the input decides only the ties of a window's own order.

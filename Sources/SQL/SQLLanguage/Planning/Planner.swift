@@ -53,6 +53,8 @@ package enum Planner {
         // A job's state depends on the order of its joins, so only bounded queries get another.
         let pushdown = PredicatePushdown(bound, reordersJoins: settings.isBounded)
         pushdown.keepsDraws = settings.dialect == .spark
+        pushdown.derivesFilters =
+            settings.isBounded && settings.resources.joinPasses.contains(.derivedFilters)
         pushdown.sparkSettings = followsSpark ? settings : nil
         var filtered = PlanGraph(pushdown.rewrittenRoots())
         if followsSpark {
@@ -68,6 +70,9 @@ package enum Planner {
         pruning.keepsInputNames = settings.streamPlanning.keepsInputNames
         var pruned = pruning.rewrittenRoots(named: names)
         if settings.dialect == .spark { pruned = try spark.select(pruned) }
+        if settings.dialect == .spark, settings.isBounded {
+            pruned = PlanGraph(pruned).rootsWithGroupedPivots(settings)
+        }
         var plan = QueryPlan(
             zip(pruned, outputs).map { .init($0, into: $1.table) }, settings: settings)
         plan.staticInputs = spark.staticInputs

@@ -18,6 +18,8 @@ final class PredicatePushdown {
     private let reordersJoins: Bool
     /// Whether filters stay above random values, so that a seed gives each row the same value.
     var keepsDraws = false
+    /// Whether each side of a join gets the filter that an `OR` over both sides implies for it.
+    var derivesFilters = false
     private var results: [Request: Relation] = [:]
     /// The columns that hold the result of ROW_NUMBER, RANK or DENSE_RANK.
     private var numberColumns: [Relation: Set<Int>] = [:]
@@ -213,7 +215,8 @@ final class PredicatePushdown {
                 kept.append(condition)
             }
         }
-        for test in nullTests(impliedBy: matching, of: relation) {
+        let derived = derivesFilters ? matching.flatMap { $0.implied(forSidesOf: width) } : []
+        for test in nullTests(impliedBy: matching, of: relation) + derived {
             _ = move(test, toLeft: toLeft, toRight: !kind.padsLeft)
         }
         join.condition = matching.isEmpty ? nil : .all(matching)
@@ -326,6 +329,22 @@ extension BoundExpression {
             if test.name == "<" { return (column, max(value, 0) - 1) }
         }
         return nil
+    }
+
+    /// For an `OR` over both sides of a join, the weaker conditions that read only one side.
+    fileprivate func implied(forSidesOf width: Int) -> [BoundExpression] {
+        guard callName == "OR", Set(usedColumns.map { $0 < width }).count == 2 else { return [] }
+        return [true, false].compactMap { isLeft in weakened { ($0 < width) == isLeft } }
+    }
+
+    /// A condition that this one implies, and that reads only some columns and cannot fail.
+    private func weakened(reading isAllowed: (Int) -> Bool) -> BoundExpression? {
+        if isMovable, !usedColumns.isEmpty, usedColumns.allSatisfy(isAllowed) { return self }
+        guard callName == "AND" || callName == "OR" else { return nil }
+
+        let parts = operands.compactMap { $0.weakened(reading: isAllowed) }
+        guard callName == "OR" else { return parts.isEmpty ? nil : .all(parts) }
+        return parts.count == operands.count ? BoundExpression(kind, parts, type: type) : nil
     }
 
     /// Whether the condition equates columns below `width` with columns from `width` on.

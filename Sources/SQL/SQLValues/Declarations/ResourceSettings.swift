@@ -14,6 +14,7 @@ package struct ResourceSettings: Hashable, Sendable {
     package var state = State.auto
     /// The size of the pieces in which the lanes read their input.
     package var splitBytes = 2 << 20
+    package var joinPasses = Set(JoinPass.allCases)
 
     package init() {}
 
@@ -34,4 +35,16 @@ package struct ResourceSettings: Hashable, Sendable {
         if quota.count == 2, quota[1] > 0 { counts.append((quota[0] + quota[1] - 1) / quota[1]) }
         return counts.filter { $0 > 0 }.min() ?? 1
     }()
+}
+
+/// A way to make the joins of a batch query cheaper. None changes which rows the query has.
+package enum JoinPass: String, CaseIterable, Sendable {
+    /// Filters each side by what an `OR` over both sides implies for it.
+    case derivedFilters
+    /// Orders inner joins by their estimated sizes.
+    case order
+    /// Builds a table of the small side once, in place of a shuffle.
+    case smallSides
+    /// Gives the keys of the small side to the scans of the other.
+    case keyFilters
 }

@@ -14,7 +14,8 @@ package final class FileTable {
     let warn: @Sendable (String) -> Void
     /// A stream warns of a malformed record once, not in each trigger.
     let reportedWarnings = ScanWarnings.Reported()
-    /// The listing of `byteCount`, which the scans then read.
+    /// The listing of `byteCount`, and the part of it that the scans then read.
+    private var listed: [ListedFile]?
     private var measured: [ListedFile]?
     /// The files that a batch DataFrame found when it was defined.
     private var snapshot: FileSnapshot?
@@ -150,6 +151,7 @@ package final class FileTable {
 extension FileTable: FilteringSource {
     func push(_ request: StoreRequest, isRead: Bool) -> StoreResponse {
         if let settings { skipping = FileSkipping(request, options: options, settings: settings) }
+        measured = nil
         return skipping.response
     }
 
@@ -162,14 +164,19 @@ extension FileTable: FilteringSource {
     }
 
     private func neededFiles() throws -> [ListedFile] {
-        try measured ?? skipping.selected(files(isStream: false), of: self)
+        try measured ?? skipping.selected(listed ?? files(isStream: false), of: self)
     }
 
     func reader(columns: [[Int]]) throws -> any RowReader {
         FileScan(try neededFiles(), of: self, columns: columns, filters: skipping.rowGroupFilters)
     }
 
+    func statistics() throws -> TableStatistics? {
+        try statistics(of: listed ?? files(isStream: false))
+    }
+
     func byteCount() throws -> Int? {
+        listed = try listed ?? files(isStream: false)
         let all = try neededFiles()
         measured = all
         return all.reduce(0) { $0 + $1.estimatedBytes(as: options.format) }

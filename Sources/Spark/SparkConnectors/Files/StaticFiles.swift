@@ -155,6 +155,13 @@ final class StaticFiles: StaticFileSource, FilteringSource {
         table.push(request, isRead: isRead)
     }
 
+    /// A second scan would not be this source's, so it would list the files itself.
+    func statistics() throws -> TableStatistics? {
+        var result = try table.statistics(of: files)
+        result.isRepeatable = false
+        return result
+    }
+
     func byteCount() throws -> Int? {
         try table.skipping.selected(files, of: table)
             .reduce(0) { $0 + $1.estimatedBytes(as: table.options.format) }

@@ -2,8 +2,8 @@ package import SQLLanguage
 package import SparkWire
 
 /// Describes a plan in terms of other plans that both processes have. It covers what the server
-/// does to a DataFrame: limits, selections of columns, the keys of partitions, and stored rows in
-/// the place of an operator.
+/// does to a DataFrame: limits, selections of columns, the keys of partitions, stored rows in the
+/// place of an operator, and the small sides of joins.
 package final class RelationSketch {
     private enum Field: Int, ProtoField {
         case node = 1
@@ -13,6 +13,10 @@ package final class RelationSketch {
         case callLike
         case input, id, limit, offset, column, name, type, field, value, number, real, key
         case isDescending, nullsFirst, isEventTime
+        /// The position of a known join, of which the node is the static form.
+        case joinLike
+        /// The small side that the node emits or filters by.
+        case side, low, high, matchesNull
     }
 
     private typealias Writer = MessageWriter<Field>
@@ -29,6 +33,7 @@ package final class RelationSketch {
 
     private let known: [Relation]
     private lazy var parts = PlanParts(of: known)
+    private var sides: [StaticInput] = []
 
     package init(over roots: [Relation]) { known = PlanGraph(roots).relations }
 
@@ -59,17 +64,43 @@ package final class RelationSketch {
         return nodes.bytes
     }
 
-    private func describe(_ relation: Relation, in node: inout Writer) {
-        for field in relation.fields {
+    private func describe(_ fields: [SQLField], in node: inout Writer) {
+        for field in fields {
             node.add(.field, as: Field.self) {
                 $0.add(.name, string: field.name)
                 $0.add(.type, int: parts.typePositions[field.type] ?? -1)
                 $0.add(.isEventTime, bool: field.clock == .event)
             }
         }
+    }
+
+    private func describe(_ side: StaticInput, in node: inout Writer) {
+        if !sides.contains(side) { sides.append(side) }
+        node.add(.side, as: Field.self) {
+            $0.add(.number, int: sides.firstIndex(of: side) ?? -1)
+            describe(side.relation.fields, in: &$0)
+        }
+    }
+
+    private func describe(_ filter: KeyFilter, in node: inout Writer) {
+        describe(filter.source, in: &node)
+        node.add(.column, int: filter.column)
+        node.add(.number, int: filter.sourceColumn)
+        node.add(.matchesNull, bool: filter.matchesNull)
+        guard let bounds = filter.bounds else { return }
+        node.add(.low, int: bounds.lowerBound)
+        node.add(.high, int: bounds.upperBound)
+    }
+
+    private func describe(_ relation: Relation, in node: inout Writer) {
+        describe(relation.fields, in: &node)
 
         var keys: [SortKey] = []
         switch relation.kind {
+        case .spark(.staticRows(let side)): return describe(side, in: &node)
+        case .spark(.keyFilter(let filter)): return describe(filter, in: &node)
+        case .spark(.staticJoin(let join)):
+            return node.add(.joinLike, int: known.firstIndex { $0.kind == .join(join) } ?? -1)
         case .scan(let table, _): return node.add(.id, string: table[option: "id"] ?? "")
         case .project(let values): return describe(values, in: &node)
         case .join(let join): describe(join.condition.map { [$0] } ?? [], in: &node)
@@ -143,18 +174,48 @@ package final class RelationSketch {
         if node.has(.same) { return try model(.same) }
         if node.has(.like) { return try model(.like).with(model(.like).kind, inputs: inputs) }
 
-        let fields = try node.messages(.field, as: Field.self).map { field throws(SparkError) in
-            SQLField(
-                field.string(.name) ?? "", try Self.element(of: parts.types, at: field.int(.type)),
-                clock: field.bool(.isEventTime) == true ? .event : nil)
-        }
+        let fields = try fields(of: node)
         if let id = node.string(.id) {
             return DataFrame(rows: id, schema: fields.map { SparkField($0.name, $0.type) }).relation
         }
         return Relation(try kind(of: node), inputs: inputs, fields: fields)
     }
 
+    private func fields(of node: ProtoMessage<Field>) throws(SparkError) -> [SQLField] {
+        try node.messages(.field, as: Field.self).map { field throws(SparkError) in
+            SQLField(
+                field.string(.name) ?? "", try Self.element(of: parts.types, at: field.int(.type)),
+                clock: field.bool(.isEventTime) == true ? .event : nil)
+        }
+    }
+
+    /// Nil unless the node belongs to a join with a small side.
+    private func joinOperator(of node: ProtoMessage<Field>) throws(SparkError) -> SparkOperator? {
+        if let model = node.int(.joinLike),
+            case .join(let join) = try Self.element(of: known, at: model).kind
+        {
+            return .staticJoin(join)
+        }
+
+        guard let described = try node.message(.side, as: Field.self) else { return nil }
+        if described.int(.number) == Int64(sides.count) {
+            sides.append(StaticInput(fields: try fields(of: described)))
+        }
+        let side = try Self.element(of: sides, at: described.int(.number))
+        guard let column = node.int(.column) else { return .staticRows(side) }
+
+        var filter = KeyFilter(
+            column: Int(column), source: side, sourceColumn: Int(node.int(.number) ?? 0),
+            matchesNull: node.bool(.matchesNull) == true)
+        if let low = node.int(.low), let high = node.int(.high) {
+            filter.bounds = low...max(low, high)
+        }
+        return .keyFilter(filter)
+    }
+
     private func kind(of node: ProtoMessage<Field>) throws(SparkError) -> Relation.Kind {
+        if let found = try joinOperator(of: node) { return .spark(found) }
+
         let keys = try node.messages(.key, as: Field.self).map {
             SortKey(
                 Int($0.int(.column) ?? 0), isDescending: $0.bool(.isDescending) == true,

@@ -13,10 +13,17 @@ package final class StorePushdown {
         var time: Int64
         /// `StoreResponse.decided` for each request.
         var decided: [[Int]] = []
+        /// For each scan of the written query; nil unless its joins are planned by size.
+        var statistics: [TableStatistics?]?
     }
 
     /// Returns `StoreResponse.decided`.
     package typealias Offer = (TableDefinition, StoreRequest) throws -> [Int]
+
+    package typealias Measure = (TableDefinition) -> TableStatistics?
+
+    /// A table with more readers has one scan for all.
+    private static let scansMax = 8
 
     private struct Scan: Hashable {
         let table: TableDefinition
@@ -27,28 +34,46 @@ package final class StorePushdown {
     /// What each table was offered.
     package private(set) var requests: [TableDefinition: StoreRequest] = [:]
     private let offer: Offer
+    private let measure: Measure?
     private var graph = PlanGraph([])
     private var results: [Relation: Relation] = [:]
     /// The position of each request in the outcome.
     private var numbers: [Scan: Int] = [:]
 
-    package init(time: Int64, offer: @escaping Offer) {
+    /// - Parameter measure: Nil keeps the written order of the joins.
+    package init(time: Int64, measure: Measure? = nil, offer: @escaping Offer) {
         outcome = Outcome(time: time)
+        self.measure = measure
         self.offer = offer
     }
 
     package convenience init(repeating outcome: Outcome) {
         var rest = outcome.decided[...]
         self.init(time: outcome.time) { _, _ in rest.popFirst() ?? [] }
+        self.outcome.statistics = outcome.statistics
     }
 
     package func plan(_ root: Relation, settings: QuerySettings) throws(SparkError) -> QueryPlan {
         let tables = root.scannedTables
         let hasStores = tables.contains(where: \.isStore)
-        let takesFilters = hasStores || tables.contains(where: \.isFiles)
-        let output = QueryPlan.Output(takesFilters ? prepared(root, settings) : root, into: nil)
+        if let measure { outcome.statistics = tables.map(measure) }
+        let measured = zip(tables, outcome.statistics ?? []).compactMap { table, statistics in
+            statistics.map { (table.withoutCopyNumber, $0) }
+        }
+        let statistics = Dictionary(measured) { first, _ in first }
+        let isPrepared = hasStores || !statistics.isEmpty || tables.contains(where: \.isFiles)
+        let repeatable = Set(statistics.filter(\.value.isRepeatable).keys)
+        let output = QueryPlan.Output(
+            isPrepared ? prepared(root, settings, repeatable: repeatable) : root, into: nil)
         var failure: (any Error)?
-        func push(_ filtered: PlanGraph) -> PlanGraph {
+        func push(_ written: PlanGraph) -> PlanGraph {
+            var filtered = written
+            if !statistics.isEmpty, settings.resources.joinPasses.contains(.order),
+                !written.numbersJoinedRows
+            {
+                let estimates = RowEstimates { statistics[$0.withoutCopyNumber] }
+                filtered = JoinTree.reordered(written, by: estimates)
+            }
             guard hasStores else { return filtered }
             graph = filtered
             do { return PlanGraph(try filtered.roots.map(rewritten)) } catch {
@@ -79,15 +104,19 @@ package final class StorePushdown {
 
     /// Folds conditions, and gives each reader of a store its own scan, because a filter stays
     /// above a shared relation. The planner merges the scans that remain equal.
-    private func prepared(_ root: Relation, _ settings: QuerySettings) -> Relation {
+    /// - Parameter repeatable: The tables whose scans stay apart, so that each side of a join can
+    ///   have its own filters and be computed at its own time.
+    private func prepared(
+        _ root: Relation, _ settings: QuerySettings, repeatable: Set<TableDefinition>
+    ) -> Relation {
         let folding = ConditionFolding(settings: settings, time: outcome.time)
         // The scans of stores, and the deterministic projects and filters directly above them.
         var copyable = Set<Relation>()
-        return PlanGraph([root]).unmarkedRoots[0].rewritten { relation, inputs in
+        let copied = PlanGraph([root]).unmarkedRoots[0].rewritten { relation, inputs in
             let result = relation.with(folding.folded(relation.kind), inputs: inputs)
             let isCopyable =
                 if case .scan(let table, _) = result.kind {
-                    table.isStore
+                    table.isStore || repeatable.contains(table.withoutCopyNumber)
                 } else {
                     result.isRowwise && copyable.contains(inputs[0])
                         && result.rowExpressions.allSatisfy(\.isDeterministic)
@@ -97,6 +126,26 @@ package final class StorePushdown {
             }
             copyable.insert(result)
             return result
+        }
+        return repeatable.isEmpty ? copied : Self.numberingScans(in: copied, of: repeatable)
+    }
+
+    /// The planner merges the scans of equal tables, so each further one gets a number.
+    private static func numberingScans(in root: Relation, of tables: Set<TableDefinition>)
+        -> Relation
+    {
+        let totals = Dictionary(root.scannedTables.map { ($0, 1) }, uniquingKeysWith: +)
+        var seen = Set<TableDefinition>()
+        var number = 0
+        return root.rewritten { relation, inputs in
+            guard case .scan(var table, let columns) = relation.kind,
+                tables.contains(table.withoutCopyNumber), totals[table] ?? 0 <= scansMax,
+                !seen.insert(table).inserted
+            else { return relation.replacingInputs(inputs) }
+
+            number += 1
+            table.name.position = SourcePosition(line: number, column: 2)
+            return relation.with(.scan(table, columns), inputs: [])
         }
     }
 
@@ -183,6 +232,13 @@ extension StoreFilter {
 }
 
 extension TableDefinition {
+    /// Equal for all copies of a table that one query scans.
+    package var withoutCopyNumber: TableDefinition {
+        var table = self
+        table.name.position = nil
+        return table
+    }
+
     fileprivate var isStore: Bool { !isStream && [.jdbc, .python].contains(SparkConnector(self)) }
     fileprivate var isFiles: Bool { !isStream && SparkConnector(self) == .files }
 }

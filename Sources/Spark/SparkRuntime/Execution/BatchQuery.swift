@@ -147,6 +147,16 @@ package enum BatchQuery {
         // The compiled scans keep their rows.
         var stored: [String] = []
         defer { for id in stored { registry[id] = nil } }
+        func store(_ part: Relation, order: RowOrder.Need) throws(SparkError)
+            -> JoinStaging.Computed
+        {
+            let rows = try run(part, isPlanned: true, order: order, context)
+            stored.append(registry.add(rows))
+            let schema = part.fields.map { SparkField($0.name, $0.type) }
+            return (rows, DataFrame(rows: stored[stored.count - 1], schema: schema).relation)
+        }
+
+        if !isPlanned { context.measured = MeasuredTables(of: relation, context) }
         var planned = relation
         let stores = StoreScans()
         let pushdown = stores.pushdown(context)
@@ -157,10 +167,19 @@ package enum BatchQuery {
             context.provenance?.planned = (root, root)
             planned = try UnionOrder(root).rewrittenRoot { input throws(SparkError) in
                 let need = min(max(RowOrder([root], need: order).highestNeed, order), .all)
-                let id = registry.add(try run(input, isPlanned: true, order: need, context))
-                stored.append(id)
-                let schema = input.fields.map { SparkField($0.name, $0.type) }
-                return DataFrame(rows: id, schema: schema).relation
+                return try store(input, order: need).scan
+            }
+        }
+        if let measured = context.measured, measured.isLarge, order < .oneLane {
+            let spread = QuerySpread(in: context.environment, isCancelled: context.isCancelled)
+            // The order of a single lane must not depend on the processes.
+            let isSpread = context.provenance != nil && order < .all
+            let staging = JoinStaging(
+                planned, estimates: RowEstimates(statistics: measured.statistics(of:)),
+                passes: context.settings.resources.joinPasses,
+                processCount: isSpread ? spread?.processCount ?? 1 : 1)
+            planned = try staging.rewrittenRoot { side throws(SparkError) in
+                try store(side, order: order < .all ? .none : .all)
             }
         }
         try pushdown.offerToFiles(of: planned, settings: context.settings)

@@ -83,10 +83,9 @@ struct CompiledQuery {
         }
         do throws(ScriptError) {
             let outputs = [QueryPlan.Output(relation, into: nil)]
-            query =
-                isPlanned
-                ? QueryPlan(outputs, settings: settings)
-                : try Planner.plan(outputs, settings: settings)
+            var given = QueryPlan(outputs, settings: settings)
+            if isPlanned { given.staticInputs = PlanGraph([relation]).staticInputs }
+            query = isPlanned ? given : try Planner.plan(outputs, settings: settings)
             plan = try query.localPlan(
                 directory: ".", defersResults: settings.isBounded, tables: scans,
                 order: order, isCancelled: context.isCancelled, select: addSink)

@@ -16,6 +16,28 @@ package struct JoinKeys {
     package let rows: StoredRows
 }
 
+extension JoinKeys {
+    /// The keys that the filters of one small side test among the steps above a scan.
+    fileprivate init?(of side: StaticInput, in steps: [Relation], _ isCancelled: () -> Bool) throws
+    {
+        var targets: [Target] = []
+        var columns: [Int] = []
+        for step in steps {
+            guard case .spark(.keyFilter(let filter)) = step.kind, filter.source == side,
+                let path = step.scannedPath(of: filter.column)
+            else { continue }
+            targets.append(Target(path: path, matchesNull: filter.matchesNull))
+            columns.append(filter.sourceColumn)
+        }
+        guard !targets.isEmpty, let all = side.rows as? StoredRows else { return nil }
+
+        let reader = StoredRowReader(all, paths: columns.map { [$0] })
+        let rows = try RowCollector(types: columns.map { all.types[$0] })
+            .read(reader, bytesMax: .max, isCancelled: isCancelled).rows
+        self.init(targets: targets, rows: rows)
+    }
+}
+
 /// A table that may leave out the rows without a partner in a join.
 package protocol KeyedSource: BatchSource {
     var takesJoinKeys: Bool { get }
@@ -42,6 +64,17 @@ extension CompiledQuery {
 
         let graph = PlanGraph(query.outputs.map(\.relation))
         for relation in graph.relations {
+            if case .spark(.keyFilter(let filter)) = relation.kind {
+                // Of several filters, the last one is the nearest to the root.
+                let steps = relation.deterministicSteps
+                guard let scan = steps.last, let makeReader = scans[scan]?.makeKeyedReader,
+                    !steps.dropFirst().contains(where: graph.isShared)
+                else { continue }
+                let isCancelled = context.isCancelled
+                scans[scan]?.makeReader = {
+                    try makeReader(try JoinKeys(of: filter.source, in: steps, isCancelled))
+                }
+            }
             guard case .join(let join) = relation.kind else { continue }
             for side in join.kind.sidesThatNeedPartners {
                 let steps = relation.inputs[side].deterministicSteps
@@ -98,7 +131,7 @@ extension CompiledQuery {
 
 extension JoinSpec.Kind {
     /// The inputs whose rows do not affect the result unless they have a match.
-    fileprivate var sidesThatNeedPartners: [Int] {
+    var sidesThatNeedPartners: [Int] {
         switch self {
         case .inner, .semi: [0, 1]
         case .left, .anti, .mark: [1]
@@ -110,7 +143,7 @@ extension JoinSpec.Kind {
 
 extension SQLType {
     /// Whether equal keys have the same form, unlike floating-point numbers.
-    fileprivate var hasExactKeys: Bool {
+    var hasExactKeys: Bool {
         switch self {
         case .string, .date, .decimal, .timestamp, .timestampLTZ: true
         default: isInteger
@@ -126,6 +159,7 @@ extension Relation {
             [self] + inputs[0].deterministicSteps
         case .filter(let condition) where condition.isDeterministic:
             [self] + inputs[0].deterministicSteps
+        case .spark(.keyFilter): [self] + inputs[0].deterministicSteps
         default: [self]
         }
     }
@@ -136,7 +170,7 @@ extension Relation {
         case .scan(_, let columns):
             guard case .path(let path) = columns[column] else { return nil }
             return path
-        case .filter: return inputs[0].scannedPath(of: column)
+        case .filter, .spark(.keyFilter): return inputs[0].scannedPath(of: column)
         case .project(let values):
             guard let path = values[column].unwidened.columnPath else { return nil }
             return inputs[0].scannedPath(of: path[0]).map { $0 + path.dropFirst() }

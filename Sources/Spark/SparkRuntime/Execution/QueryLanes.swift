@@ -138,7 +138,11 @@ final class QueryLanes {
     func begin(_ command: BeginCommand) throws {
         try group?.begin(command, sides: compiled.query.staticInputs)
         driven.setWallTime(Timestamp(command.wallTime))
-        if let times = command.times { operators.beginTrigger(times) }
+        if let times = command.times {
+            operators.beginTrigger(times)
+        } else if !compiled.query.staticInputs.isEmpty {
+            operators.buildTables()
+        }
     }
 
     /// Lets the functions that take an iterator run to their end.

@@ -78,7 +78,7 @@ final class RowFeed: LaneFeed {
         /// Is called when the scan's turn comes.
         var makeReader: () throws -> any RowReader
         /// Nil unless the table takes the keys of a join.
-        var makeKeyedReader: ((JoinKeys) throws -> any RowReader)?
+        var makeKeyedReader: ((JoinKeys?) throws -> any RowReader)?
         /// Set if all processes read the rows.
         var division: (scan: any Scan, plan: ScanPlan)?
 

@@ -78,7 +78,7 @@ final class SparkScans: TableConnectors {
             return scan
         }
         guard SparkConnector(table) == .rows else {
-            let numbers = try Self.range(of: table)
+            let numbers = try NumberReader(range: table)
             return RowFeed.Source(
                 topic: topic, isShared: true, byteCount: { numbers.byteCount },
                 makeReader: { numbers })
@@ -105,16 +105,6 @@ final class SparkScans: TableConnectors {
         return stored
     }
 
-    private static func range(of table: TableDefinition) throws(ScriptError) -> NumberReader {
-        let numbers = ["start", "end", "step"].compactMap {
-            table[option: $0].flatMap { Int64($0) }
-        }
-        guard numbers.count == 3, numbers[2] != 0 else {
-            throw ScriptError("range requires a start, an end and a step other than 0")
-        }
-        return NumberReader(from: numbers[0], to: numbers[1], step: numbers[2])
-    }
-
     func addLookupJoin(
         _ relation: Relation, _ join: JoinSpec, to builder: QueryBuilder
     ) throws(ScriptError) -> RowStream {
@@ -125,5 +115,17 @@ final class SparkScans: TableConnectors {
         _ table: TableDefinition, of relation: Relation, to builder: QueryBuilder
     ) throws(ScriptError) {
         throw ScriptError("INSERT is not supported in Spark queries; use write or writeStream")
+    }
+}
+
+extension NumberReader {
+    convenience init(range table: TableDefinition) throws(ScriptError) {
+        let numbers = ["start", "end", "step"].compactMap {
+            table[option: $0].flatMap { Int64($0) }
+        }
+        guard numbers.count == 3, numbers[2] != 0 else {
+            throw ScriptError("range requires a start, an end and a step other than 0")
+        }
+        self.init(from: numbers[0], to: numbers[1], step: numbers[2])
     }
 }

@@ -58,6 +58,8 @@ final class NumberReader: Scan {
 
     var byteCount: Int { Int(min(count, 1 << 40)) * Self.rowBytes }
 
+    var rowCount: Int { Int(min(count, 1 << 50)) }
+
     func read(into output: BatchBuilder) -> Bool {
         for _ in 0..<min(count, UInt64(Batch.capacity)) {
             let row = output.addRow(RowDetails())

@@ -15,8 +15,10 @@ package final class StoreScans {
     private var responses: [TableDefinition: StoreResponse] = [:]
 
     func pushdown(_ context: ScanContext, isRead: Bool = true) -> StorePushdown {
-        StorePushdown(time: context.time) { [self] table, request in
-            let source = try context.environment.sources.batch(table, context)
+        let measured = context.measured.flatMap { $0.isLarge ? $0.statistics(of:) : nil }
+        return StorePushdown(time: context.time, measure: measured) { [self] table, request in
+            var source = context.measured?.takeSource(of: table)
+            if source == nil { source = try context.environment.sources.batch(table, context) }
             sources[table] = source
             do {
                 responses[table] = try (source as? any FilteringSource)?
@@ -30,6 +32,8 @@ package final class StoreScans {
     package static func explanation(
         of relation: Relation, _ context: ScanContext
     ) throws(SparkError) -> String {
+        var context = context
+        context.measured = MeasuredTables(of: relation, context)
         let scans = StoreScans()
         let pushdown = scans.pushdown(context, isRead: false)
         let plan = try pushdown.plan(relation, settings: context.settings)

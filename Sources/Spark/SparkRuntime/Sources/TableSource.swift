@@ -1,4 +1,5 @@
 package import SQLEngine
+package import SQLLanguage
 package import SQLValues
 
 // The sources and sinks other than Kafka. Only the query's thread calls them, except that the lanes
@@ -35,12 +36,15 @@ package protocol BatchSource: AnyObject {
     func reader(columns: [[Int]]) throws -> any RowReader
     /// An estimate of the size without compression; nil if it is unknown.
     func byteCount() throws -> Int?
+    /// For planning joins. It describes the whole table, whatever filters it has taken.
+    func statistics() throws -> TableStatistics?
     /// Whether its readers may be `Scan`s that other workers can read.
     var isShared: Bool { get }
 }
 
 extension BatchSource {
     package func byteCount() throws -> Int? { nil }
+    package func statistics() throws -> TableStatistics? { nil }
     package var isShared: Bool { false }
 }
 

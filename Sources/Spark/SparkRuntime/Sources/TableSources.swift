@@ -16,6 +16,8 @@ package struct ScanContext {
     var opensTables = true
     /// The sources that have taken filters from the plan.
     var filteredSources: [TableDefinition: any BatchSource] = [:]
+    /// Set by the batch query that has planned the relation.
+    var measured: MeasuredTables?
     let creationTime = SystemClock.milliseconds()
     package let isCancelled: @Sendable () -> Bool
 

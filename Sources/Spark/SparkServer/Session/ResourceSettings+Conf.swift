@@ -12,6 +12,7 @@ extension ResourceSettings {
         case memory = "spark.millrace.memory"
         case state = "spark.millrace.state"
         case splitBytes = "spark.millrace.splitBytes"
+        case joinPasses = "spark.millrace.joinPasses"
 
         init(named name: String) throws(SparkError) {
             guard let key = Key(rawValue: name) else {
@@ -33,6 +34,8 @@ extension ResourceSettings {
             case .memory: "a size with a unit, such as 512m or 4g"
             case .state: "auto, memory or rocksdb"
             case .splitBytes: "a size with a unit of up to 1g, such as 2m"
+            case .joinPasses:
+                "none, or some of " + JoinPass.allCases.map(\.rawValue).joined(separator: ",")
             }
         }
     }
@@ -55,18 +58,23 @@ extension ResourceSettings {
     mutating func set(_ key: Key, to word: String) -> Bool {
         let count = Int(word).flatMap { (1...256).contains($0) ? $0 : nil }
         let size = Self.size(word)
+        let passes = word.split(whereSeparator: ", ".contains).map { name in
+            JoinPass.allCases.first { $0.rawValue.lowercased() == name }
+        }
         switch key {
         case .lanes: lanes = count
         case .threads: threads = count
         case .memory: memory = size
         case .state: state = State(rawValue: word) ?? state
         case .splitBytes: splitBytes = size ?? splitBytes
+        case .joinPasses: joinPasses = Set(passes.compactMap(\.self))
         }
         return switch key {
         case .lanes, .threads: count != nil
         case .memory: size != nil
         case .state: State(rawValue: word) != nil
         case .splitBytes: size ?? .max <= 1 << 30
+        case .joinPasses: word == "none" || !passes.contains(nil)
         }
     }
 
@@ -78,6 +86,8 @@ extension ResourceSettings {
         case .memory: "\(memoryBytes >> 20)m"
         case .state: state.rawValue
         case .splitBytes: "\(splitBytes >> 20)m"
+        case .joinPasses:
+            JoinPass.allCases.filter(joinPasses.contains).map(\.rawValue).joined(separator: ",")
         }
     }
 

@@ -49,6 +49,8 @@ extension PlanGraph {
         case .filter(let condition):
             let all = (condition.conjuncts + above).prefix(conditionsMax)
             return Array(all.prefix { !$0.dependsOnOtherRows })
+        case .spark(.keyFilter(let filter)):
+            return filter.conditions(on: relation.inputs[0]) + above
         case .project(let values) where !above.isEmpty && !values.contains(where: \.isUnrepeatable):
             return above.compactMap { condition in
                 let moved = condition.substituting(values)
