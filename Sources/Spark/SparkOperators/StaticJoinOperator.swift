@@ -24,7 +24,9 @@ final class StaticJoinOperator {
             side = relation.inputs[0].isStreaming ? .left : .right
         }
 
-        let table = JoinTable(context.wiring, order: .newestFirst)
+        // A batch query must list the partners of a row as `HashJoinOperator` does.
+        let isReversed = join.kind == .inner || relation.inputs.contains(where: \.isStreaming)
+        let table = JoinTable(context.wiring, order: isReversed ? .newestFirst : .oldestFirst)
         let triggers = context.lane.triggers
         let nulls = NullKeys(join)
         triggers.tables[context.node] = table
