@@ -102,7 +102,7 @@ class Systems:
         if name != "Spark":
             return self.running[name].run(source.directory, target)[0]
 
-        # Nobody waits for Spark's Python workers, so one that exits takes the time of earlier workloads out of the sum.
+        # Spark does not collect the CPU time of a Python worker that exits, so each process is measured separately.
         before = cpu_by_process(self.running[name].process.pid)
         self.running[name].run(source.directory, target)
         return sum(cpu - before.get(pid, 0) for pid, cpu in cpu_by_process(self.running[name].process.pid).items())

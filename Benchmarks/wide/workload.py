@@ -95,7 +95,7 @@ class Workload:
 
     group: str
     program: Program | None
-    # Nobody profiles or tunes such a workload, so that its figure predicts those of other programs.
+    # An untuned workload is excluded from profiling and tuning, so that its figure predicts those of other programs.
     is_untuned: bool = False
     duckdb: str | None = None
     # The same work in a plain Python loop, or in scikit-learn or SciPy.

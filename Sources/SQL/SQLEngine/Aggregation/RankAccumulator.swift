@@ -1,15 +1,11 @@
 internal import MillraceStreams
 internal import SQLValues
 
-/// Marks the accumulator whose values were counted one by one in the state of version 0.5.0.
-protocol SummarizingAccumulator: Accumulator {}
-
 /// Spark's PERCENTILE_APPROX, which returns some of its values. It does not accept retractions.
 ///
 /// Values join the summary in portions of a fixed number. So the result depends on their order, but
 /// not on how the lanes have divided them.
-final class RankAccumulator<Key: FixedWidthInteger & UnsignedInteger & BitwiseCopyable>:
-    SummarizingAccumulator
+final class RankAccumulator<Key: FixedWidthInteger & UnsignedInteger & BitwiseCopyable>: Accumulator
 {
     private struct State {
         /// An encoded `RankSummary`.
@@ -133,7 +129,7 @@ final class RankAccumulator<Key: FixedWidthInteger & UnsignedInteger & BitwiseCo
         if hasManyWaiting(state.pointee) { summarize(state) }
     }
 
-    /// The first value is the version. That of 0.5.0 was the result, as bytes.
+    /// The first value is the format version.
     func write(_ cell: Cell, to writer: ValueWriter) {
         let state = cell.load(as: State.self)
         writer.append(integer: 1)
@@ -142,8 +138,7 @@ final class RankAccumulator<Key: FixedWidthInteger & UnsignedInteger & BitwiseCo
     }
 
     func merge(_ reader: inout ValueReader, into cell: Cell) {
-        var version = ValueReader(reader.skip())
-        guard version.bytes() == nil else { return }
+        guard Self.readVersion(from: &reader) else { return }
 
         let state = cell.assumingMemoryBound(to: State.self)
         let summary = reader.bytes() ?? .empty

@@ -7,9 +7,9 @@ internal import SQLValues
 /// An entry's key is the group's prefix, the call's number and the value. The prefix starts with
 /// the exchange key. A group uses either `apply`, or `save` and `take`.
 final class RetainedValueStore {
-    private let store: StateStore
-    private let table: GroupTable
-    private let wiring: Wiring
+    let store: StateStore
+    let table: GroupTable
+    let wiring: Wiring
     private let entryKey = StoreKey()
     private let doomed = StoreKey()
     private let entry = ValueWriter()
@@ -167,59 +167,6 @@ final class RetainedValueStore {
             store.remove(keys.key())
             wiring.spend()
         }
-    }
-
-    /// Migrates the state of version 0.5.0, which counted the values of approximate percentiles.
-    /// The table must be empty.
-    /// - Parameters:
-    ///   - suffixBytes: The size of a group's prefix after its key.
-    ///   - add: Merges a partial result into the stored group with that prefix.
-    func summarizeCountedValues(suffixBytes: Int, add: (_ prefix: Bytes, _ partial: Bytes) -> Void)
-    {
-        guard table.slots.contains(where: { $0.accumulator is any SummarizingAccumulator }) else {
-            return
-        }
-
-        let partial = ValueWriter()
-        var next: [UInt8]? = []
-        while let start = next, let owner = firstOwner(from: start, suffixBytes: suffixBytes) {
-            owner.withUnsafeBufferPointer { owner in
-                withSuccessor(of: owner) { next = $0.map { Array($0) } }
-                let slot = table.slots[
-                    Int(owner[owner.count - 2]) << 8 | Int(owner[owner.count - 1])]
-                guard slot.accumulator is any SummarizingAccumulator else { return }
-
-                let group = table.makeGroup()
-                store.scan(prefix: owner) { key, stored in
-                    var reader = ValueReader(stored)
-                    let count = reader.integer() ?? 0
-                    // `apply` has stored the value after its count, and `save` in the key.
-                    let value = reader.isAtEnd ? Bytes(rebasing: key[owner.count...]) : reader.rest
-                    slot.feed(value, weight: count, to: group)
-                    return true
-                }
-                table.write(group, to: partial.reset())
-                table.removeAll()
-                store.removeAll(prefix: owner)
-                add(Bytes(rebasing: owner.dropLast(2)), partial.bytes)
-                table.removeAll()
-            }
-            wiring.memory?.relieve()
-        }
-    }
-
-    /// The group's prefix and the call's number of the first entry from a key on.
-    private func firstOwner(from start: [UInt8], suffixBytes: Int) -> [UInt8]? {
-        var owner: [UInt8]?
-        start.withUnsafeBufferPointer {
-            store.scan(from: $0, to: nil) { key, _ in
-                var parts = StoreKeyReader(key)
-                _ = parts.key()
-                owner = Array(key.prefix(key.count - parts.rest.count + suffixBytes + 2))
-                return false
-            }
-        }
-        return owner
     }
 
     func removeAll(prefix: Bytes) { if table.retainsValues { store.removeAll(prefix: prefix) } }

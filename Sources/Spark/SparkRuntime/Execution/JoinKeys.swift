@@ -65,7 +65,7 @@ extension CompiledQuery {
         let graph = PlanGraph(query.outputs.map(\.relation))
         for relation in graph.relations {
             if case .spark(.keyFilter(let filter)) = relation.kind {
-                // Of several filters, the last one is the nearest to the root.
+                // If a scan has several key filters, it uses the outermost filter.
                 let steps = relation.deterministicSteps
                 guard let scan = steps.last, let makeReader = scans[scan]?.makeKeyedReader,
                     !steps.dropFirst().contains(where: graph.isShared)
